@@ -49,6 +49,11 @@ def named_in(text: str) -> set[int]:
     return {int(index) for index in re.findall(r"order_(\d+)", text)}
 
 
+def race_of(failure: SimulationFailure) -> str:
+    """Return the sentence of the report that names the race."""
+    return failure._details.race  # noqa: SLF001 - the report has it only in wrapped lines
+
+
 def names_no_bystander(test: PlantedTest, failure: SimulationFailure) -> bool:
     """Tell whether the whole report names no workflow but the culprits."""
     return named_in(failure.explain(200)) <= test.culprits
@@ -56,14 +61,14 @@ def names_no_bystander(test: PlantedTest, failure: SimulationFailure) -> bool:
 
 def names_only_culprits(test: PlantedTest, failure: SimulationFailure) -> bool:
     """Tell whether the cause names two culprits, and the whole report names no bystander."""
-    return len(named_in(failure.race)) > 1 and names_no_bystander(test, failure)
+    return len(named_in(race_of(failure))) > 1 and names_no_bystander(test, failure)
 
 
 def names_every_culprit(test: PlantedTest, failure: SimulationFailure) -> bool:
     """Tell whether the cause names each racing workflow, and the timer or task that races too."""
-    if isinstance(test.race, TimedRace) and not test.race.is_other_culprit_in(failure.race):
+    if isinstance(test.race, TimedRace) and not test.race.is_other_culprit_in(race_of(failure)):
         return False
-    return named_in(failure.race) >= test.culprits
+    return named_in(race_of(failure)) >= test.culprits
 
 
 def search(

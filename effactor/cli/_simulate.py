@@ -229,7 +229,7 @@ def _as_json(target: str, verdict: Verdict, seconds: float) -> dict[str, object]
             "type": type(failure.error).__name__,
             "message": text_of(failure.error),
             "token": failure.token,
-            "schedule": failure.schedule,
+            "schedule": failure._details.schedule,
             "deviations": list(failure.deviations),
             "trace": json.loads(failure.trace.to_json()),
         }

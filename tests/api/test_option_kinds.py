@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import inspect
+import re
 from typing import Any
 
 import pytest
 
-from effactor import ActorRef, ActorSystem, MemoryMailbox, ThreadedMailbox
+from effactor import Actor, ActorRef, ActorSystem, MemoryMailbox, ThreadedMailbox, actors
+from effactor.actors import ActorContext
 from effactor.agents import AgentSystem
 from effactor.moa import MoASystem
 
@@ -28,3 +30,15 @@ from effactor.moa import MoASystem
 def test_an_option_is_keyword_only(owner: type[Any], method: str, option: str) -> None:
     parameter = inspect.signature(getattr(owner, method)).parameters[option]
     assert parameter.kind is parameter.KEYWORD_ONLY
+
+
+@pytest.mark.parametrize("owner", [actors, Actor, ActorContext, ActorSystem])
+def test_the_receiver_of_an_operation_is_positional_only(owner: object) -> None:
+    operation = re.compile(r"(free_)?(ask|ask_stream|stream|traverse|tell|stop|join|watch|unwatch)")
+    kinds = {
+        name: parameter.kind
+        for name in filter(operation.fullmatch, getattr(owner, "__all__", dir(owner)))
+        for parameter in inspect.signature(getattr(owner, name)).parameters.values()
+        if parameter.name in {"ref", "target"}
+    }
+    assert set(kinds.values()) == {inspect.Parameter.POSITIONAL_ONLY}, kinds

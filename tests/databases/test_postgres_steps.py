@@ -74,7 +74,7 @@ def test_a_double_spend_is_found_explained_and_replayed(url: str, tmp_path: Path
     scenario = two_payments(url, "SELECT balance FROM account WHERE id = $1")
     failure = explore(scenario, 20, servers=[url], reset=partial(reset, url)).failure
     assert failure is not None
-    assert failure.conflict == (
+    assert failure._details.conflict == (
         "spend#2 ran `SELECT balance FROM account WHERE id = 1` before spend#1 committed "
         "`UPDATE account SET balance = 0 WHERE id = 1`; in the other order, nothing goes wrong"
     )
@@ -142,8 +142,10 @@ def test_the_page_of_a_timeout_draws_the_wait_for_a_lock_and_no_excused_run(url:
     failure = explore(scenario, 1, servers=[url], reset=partial(reset, url)).failure
     assert failure is not None
     assert 'class="arrow left wait"' in failure.html()
-    if failure.passing_token:
-        passing = replay(scenario, failure.passing_token, servers=[url], reset=partial(reset, url))
+    if failure._details.passing_token:
+        passing = replay(
+            scenario, failure._details.passing_token, servers=[url], reset=partial(reset, url)
+        )
         assert not passing.allowed
 
 
@@ -200,9 +202,9 @@ def test_a_race_inside_of_one_statement_is_found(url: str, arguments: tuple[int,
     failure = explore(scenario, 3, servers=[url], reset=partial(reset, url)).failure
     assert failure is not None
     assert "inserted twice" in str(failure.error)
-    assert " committed `INSERT INTO account" in failure.conflict
+    assert " committed `INSERT INTO account" in failure._details.conflict
     assert "COMMIT (implicit)" in failure.explain(width=200)
-    assert " committed " in failure.race
+    assert " committed " in failure._details.race
 
 
 @PROTOCOLS

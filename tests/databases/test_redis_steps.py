@@ -59,7 +59,7 @@ def test_only_a_pipeline_with_multi_is_one_step(url: str, *, is_transaction: boo
     verdict = explore(scenario, 40, servers=[url], reset=partial(flush, url))
     assert verdict.ok == is_transaction
     if verdict.failure is not None:
-        assert "`MGET a`" in verdict.failure.conflict
+        assert "`MGET a`" in verdict.failure._details.conflict
 
 
 @PROTOCOLS

@@ -415,7 +415,7 @@ def test_without_a_budget_any_number_of_messages_is_lost() -> None:
         telling(again=True), 50_000, strategy="exhaustive", faults=Faults(None, drop=True)
     )
     assert verdict.failure is not None  # both were lost
-    assert len(verdict.failure.faults) == 2
+    assert len(verdict.failure._details.faults) == 2
 
 
 @pytest.mark.search

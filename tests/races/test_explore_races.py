@@ -96,7 +96,7 @@ def test_a_race_of_programs_in_the_default_order_has_its_cause(buyer: Callable[[
     name = buyer.__name__
     cause = f"'count' from {name}#2 came between 'count' and 'take' from {name}#1"
     assert f"  cause:   {cause}\n" in failure.explain(200)
-    assert race_on_stock(buyer(), buyer(), token=failure.passing_token).ok
+    assert race_on_stock(buyer(), buyer(), token=failure._details.passing_token).ok
 
 
 def test_operations_of_one_message_pass() -> None:

@@ -437,7 +437,7 @@ async def test_bad_arguments_are_refused_and_nothing_begins(
     ("arguments", "error", "text"),
     [
         ((True,), TypeError, "When: condition must be a function"),
-        ((bool, "graceful"), ValueError, "When: then must be"),
+        ((bool, "drain"), ValueError, "When: then must be"),
         ((bool, "graceful", 0), ValueError, "When: poll must be a finite number of seconds > 0"),
         ((bool, "graceful", "1"), TypeError, "When: poll must be a number of seconds"),
     ],

@@ -71,7 +71,7 @@ def shrunk(
         program,
         fewest,
         tuple(len(failure.deviations) for failure in failures),
-        max((failure.reruns for failure in failures), default=0),
+        max((failure._details.reruns for failure in failures), default=0),
     )
 
 

@@ -255,7 +255,7 @@ def test_a_failure_on_three_replicas_replays_with_the_same_trace(faults: Faults)
 
     failure = explore(scenario, 100, seed=1, faults=faults, max_delay=0).failure
     assert failure is not None
-    assert failure.faults
+    assert failure._details.faults
     replayed = replay(scenario, failure.token)
     assert not replayed.ok
     assert str(replayed.trace) == str(failure.trace)

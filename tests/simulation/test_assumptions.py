@@ -165,7 +165,7 @@ def test_a_finding_that_asyncio_can_produce_does_not_say_so() -> None:
     for seed in range(5):
         failure = explore(race, seed=seed, strategy="random").failure
         assert failure is not None
-        assert failure.runs_in_asyncio_order == 0
+        assert failure._details.runs_in_asyncio_order == 0
     assert "jitter=0" in str(explore(race, order="asyncio", max_delay=0))
     assert explore(race, order="asyncio", max_delay=0, jitter=0).exhausted
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-from dataclasses import replace
 from itertools import count
 from typing import TYPE_CHECKING, Any
 
@@ -71,7 +70,7 @@ def test_a_restart_by_a_fault_is_what_a_run_that_passes_lacks() -> None:
         assert sim.actor(counter).n == 1
 
     failure = failure_of(scenario, faults=Faults(restart=True))
-    assert failure.passing[0] == "without the restart fault at counter"
+    assert failure._details.passing[0] == "without the restart fault at counter"
 
 
 @pytest.mark.search
@@ -83,7 +82,7 @@ def test_the_nearest_run_lacks_the_fault_of_a_random_schedule_and_nothing_else()
         assert sim.actor(counter).puts == 2
 
     failure = failure_of(scenario, strategy="random", faults=Faults(None, duplicate=True))
-    assert failure.passing == ("without the duplicate fault at counter",)
+    assert failure._details.passing == ("without the duplicate fault at counter",)
 
 
 @pytest.mark.search
@@ -94,7 +93,9 @@ def test_the_restart_that_follows_the_error_is_no_difference() -> None:
 
     failure = failure_of(scenario)
     assert "restarts after ValueError" in failure.explain()
-    assert failure.passing[0].startswith("if stop#1 stops counter before counter receives Put(-1)")
+    assert failure._details.passing[0].startswith(
+        "if stop#1 stops counter before counter receives Put(-1)"
+    )
 
 
 @pytest.mark.search
@@ -328,7 +329,7 @@ def test_a_conflict_is_the_cause() -> None:
     def scenario(sim: Simulation) -> None:
         raise ValueError
 
-    failure = replace(failure_of(scenario), conflict="both read n before either wrote it")
+    failure = failure_of(scenario)._with_details(conflict="both read n before either wrote it")
     assert "  cause:   both read n before either wrote it\n" in failure.explain()
     assert ">Both read n before either wrote it.</p>" in failure.html()
 

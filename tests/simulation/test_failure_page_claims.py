@@ -50,13 +50,13 @@ def test_a_difference_between_two_runs_is_no_cause_without_an_experiment(
     take = ask("ada", "take", writes=True)
     look = ask("bob", "look", writes=False)
     timer = replace(step("timer", "bob", "bob", "timeout expires"), detail="timeout")
-    untried = replace(sold_twice, details=replace(sold_twice.details, racers=None))
+    untried = sold_twice._with_details(racers=None)
     assert story_of(untried, index_steps([look, take]), index_steps([take, look])) is None
     assert story_of(untried, index_steps([look, timer]), index_steps([look])) is None
 
 
 def test_a_run_that_fails_is_not_drawn_as_the_passing_one(sold_twice: SimulationFailure) -> None:
-    assert "✓ passes" not in replace(sold_twice, passing_token=sold_twice.token).html()
+    assert "✓ passes" not in sold_twice._with_details(passing_token=sold_twice.token).html()
 
 
 def test_a_reply_is_not_drawn_with_one_of_two_open_asks() -> None:
@@ -107,7 +107,7 @@ def test_fields_of_two_objects_with_one_name_do_not_race() -> None:
         await asyncio.gather(add_to_all(), work(0), work(1))
         assert ends.get_nowait() == 0
 
-    assert failure_of(scenario).race == (
+    assert failure_of(scenario)._details.race == (
         "the sleep of 0.02 s in work#2 ends before the sleep of 0.01 s in work#1 ends"
     )
 
@@ -123,7 +123,7 @@ def test_an_equal_message_to_another_actor_is_not_sent_again() -> None:
             await second.ask(Debit(1))
             assert not has_paid
 
-    assert failure_of(scenario).race.endswith("before the reply 'ok' from first arrived")
+    assert failure_of(scenario)._details.race.endswith("before the reply 'ok' from first arrived")
 
 
 def test_a_timeout_is_not_blamed_on_an_ask_that_has_its_reply() -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import re
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from functools import cache, partial
 from html.parser import HTMLParser
 from typing import TYPE_CHECKING
@@ -272,7 +272,7 @@ def test_of_two_races_that_on_the_variable_of_the_assertion_is_named() -> None:
         await asyncio.gather(visit("ann", 0.001), visit("ben", 0.002))
         assert order == ["ann", "ben"]
 
-    race = failure_of(scenario).race
+    race = failure_of(scenario)._details.race
     assert race == "write order from visit#2 came before write order from visit#1"
 
 
@@ -291,7 +291,9 @@ def test_the_test_itself_can_be_a_part_of_the_race() -> None:
         await task
         assert status["order"] == "archived"
 
-    assert failure_of(scenario).race.startswith("write status['order'] from the test came before")
+    assert failure_of(scenario)._details.race.startswith(
+        "write status['order'] from the test came before"
+    )
 
 
 def test_a_value_is_shown_as_it_was_at_its_time() -> None:
@@ -410,7 +412,7 @@ def test_what_cannot_redact_is_refused(sold_twice: SimulationFailure) -> None:
 
 @pytest.mark.search
 def test_hostile_text_is_text(sold_twice: SimulationFailure) -> None:
-    failure = replace(sold_twice, scenario="<script>alert(4)</script>")
+    failure = sold_twice._with_details(scenario="<script>alert(4)</script>")
     source = failure.html()
     page = Page(source)
     assert not {"script", "img", "svg", "link", "a"} & set(page.tags)

@@ -61,7 +61,7 @@ def lost() -> SimulationFailure:
 
 
 def paths(failure: SimulationFailure) -> set[str]:
-    kept = set(failure.relevant)
+    kept = set(failure._details.relevant)
     return {p for r in failure.trace if r.step in kept for p in (r.source, r.target)}
 
 
@@ -123,7 +123,9 @@ def test_causes_of_causes_are_part_of_it_and_what_an_actor_did_before() -> None:
     assert failure.deviations == ()
     assert {"/first", "/middle", "/counter"} <= paths(failure)
     assert "/other" not in paths(failure)
-    kept = [r.subject for r in failure.trace if r.kind == "tell" and r.step in failure.relevant]
+    kept = [
+        r.subject for r in failure.trace if r.kind == "tell" and r.step in failure._details.relevant
+    ]
     assert kept == [Set(2), Set(2), Set(2), Set(4)]
 
 
@@ -150,7 +152,7 @@ def test_the_slice_of_a_property_ends_with_the_step_that_broke_it() -> None:
     failure = failure_of(scenario, strategy="exhaustive")
     assert isinstance(failure.error, Violation)
     assert "/other" not in paths(failure)
-    assert max(failure.relevant) == len(failure.trace)
+    assert max(failure._details.relevant) == len(failure.trace)
 
 
 def test_the_slice_of_a_deadlock_is_that_of_who_waits() -> None:
@@ -176,7 +178,7 @@ def test_the_slice_of_a_deadlock_is_that_of_who_waits() -> None:
 
 @pytest.mark.search
 def test_the_nearest_passing_run_is_told(lost: SimulationFailure) -> None:
-    first, later = lost.passing
+    first, later = lost._details.passing
     assert first == "if counter receives Set(1) from add_one#1 before Get() from add_one#3"
     assert re.fullmatch(r"then counter replies 1 to add_one#\d, not 0", later)
     assert "passes:  if counter receives " in lost.explain()
@@ -190,7 +192,10 @@ def test_a_failure_in_the_default_order_is_held_against_a_run_that_deviates() ->
 
     failure = failure_of(scenario)
     assert failure.deviations == ()
-    assert failure.passing[0] == "if counter receives Set(2) from ask#2 before Set(1) from ask#1"
+    assert (
+        failure._details.passing[0]
+        == "if counter receives Set(2) from ask#2 before Set(1) from ask#1"
+    )
 
 
 def test_a_race_of_two_branches_names_them() -> None:
@@ -201,7 +206,7 @@ def test_a_race_of_two_branches_names_them() -> None:
         assert sim.actor(counter).n == 1
 
     failure = failure_of(scenario)
-    assert failure.race == (
+    assert failure._details.race == (
         "Set(1) from branch 1 of gather#1 came before Set(2) from branch 2 of gather#1"
     )
     assert failure.deviations == (
@@ -227,7 +232,7 @@ def test_without_a_passing_run_nothing_is_said_of_one() -> None:
         assert sim.actor(counter).n == 2
 
     failure = failure_of(scenario)
-    assert failure.passing == ()
+    assert failure._details.passing == ()
     assert "passes:" not in failure.explain()
 
 
@@ -491,7 +496,7 @@ def test_what_a_crashed_actor_was_doing_is_part_of_it() -> None:
         sim.run_all([free_tell(holder, Set(n)) for n, holder in enumerate(holders)])
 
     failure = failure_of(scenario, faults=Faults(crash=True))
-    assert failure.faults
+    assert failure._details.faults
     drawn = rows(failure)
     assert any("Set(0)" in row for row in drawn[: drawn.index("* crashes <- fault")])
 

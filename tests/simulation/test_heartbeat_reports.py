@@ -115,12 +115,12 @@ def unfolded_part_of_page(failure: SimulationFailure) -> str:
 @in_each_way
 def test_the_cause_is_the_late_report_and_nothing_else(way: str) -> None:
     cause = r"\('gone', 'node'\) from remove#1 came before \('alive', 'node'\) from [^;]*node[^;]*"
-    assert re.fullmatch(cause, late_report(way).race)
+    assert re.fullmatch(cause, late_report(way)._details.race)
 
 
 @in_each_way
 def test_the_passing_run_has_the_two_messages_in_the_other_order(way: str) -> None:
-    passing = replay(removal(way, 3.4), late_report(way).passing_token)
+    passing = replay(removal(way, 3.4), late_report(way)._details.passing_token)
     assert passing.ok
     received = [
         each.subject for each in passing.trace if each.kind == "tell" and each.target == "/manager"
@@ -151,8 +151,8 @@ def test_the_tick_that_the_cause_names_is_drawn_from_its_timer_on(way: str) -> N
 @in_each_way
 def test_a_race_with_a_tick_at_the_same_time_names_no_bystander(way: str) -> None:
     failure = failure_of(removal(way, 4), max_delay=0)
-    assert "remove#1" in failure.race
-    assert "; and " not in failure.race
+    assert "remove#1" in failure._details.race
+    assert "; and " not in failure._details.race
     assert "bystander" not in failure.explain(200)
 
 
@@ -167,23 +167,23 @@ def test_a_race_with_a_tick_is_explained_if_the_default_order_fails() -> None:
 
     failure = failure_of(report_before_leaving)
     assert failure.deviations == ()
-    assert failure.race == "node receives 'leave' from remove#1 before 'tick' from node"
+    assert failure._details.race == "node receives 'leave' from remove#1 before 'tick' from node"
 
 
 def test_moving_whole_workflows_blames_no_tick_of_another_actor() -> None:
     failure = late_report("every")
-    racers = failure.details.racers
+    racers = failure._details.racers
     assert racers is not None
-    assert failure.observe is not None
+    assert failure._observe is not None
     firings = {each.source: each for each in failure.trace if each.kind == "timer"}
     pair = RacingPoints((), (), (firings["/bystander"], firings["/remove#1"]))
     racers = replace(
         racers, pairs=(*racers.pairs, pair), is_by_events=False, late=None, unrelated=1
     )
-    changed = replace(failure, details=replace(failure.details, racers=racers))
-    story = compare_runs(changed, failure.observe).story
+    changed = failure._with_details(racers=racers)
+    story = compare_runs(changed, failure._observe).story
     assert story is not None
-    assert story.sentence() == failure.race
+    assert story.sentence() == failure._details.race
 
 
 def test_a_timer_that_only_lets_time_pass_is_not_blamed() -> None:
@@ -196,19 +196,19 @@ def test_a_timer_that_only_lets_time_pass_is_not_blamed() -> None:
         assert sim.actor(manager).heard_at["node"] - start < 3.1
 
     failure = failure_of(hear_in_time, max_delay=0.2)
-    assert re.fullmatch(r"\w+ receives .* from node, 0.2 s late", failure.race)
+    assert re.fullmatch(r"\w+ receives .* from node, 0.2 s late", failure._details.race)
     assert "bystander" not in failure.explain(200)
 
 
 def test_a_clause_is_printed_once() -> None:
     failure = late_report("every")
-    racers = failure.details.racers
+    racers = failure._details.racers
     assert racers is not None
-    assert failure.observe is not None
-    details = replace(failure.details, racers=replace(racers, pairs=racers.pairs * 2))
-    story = compare_runs(replace(failure, details=details), failure.observe).story
+    assert failure._observe is not None
+    details = replace(failure._details, racers=replace(racers, pairs=racers.pairs * 2))
+    story = compare_runs(replace(failure, _details=details), failure._observe).story
     assert story is not None
-    assert story.sentence() == failure.race
+    assert story.sentence() == failure._details.race
 
 
 def test_without_a_cause_the_last_tick_of_each_heartbeat_is_drawn() -> None:
@@ -365,11 +365,13 @@ IN_THE_GATE = {
 def test_the_report_of_a_model_can_be_read(bug: Bug) -> None:
     failure = failure_of(bug.scenario, **bug.conditions)
     text = failure.explain(200)
-    assert failure.race
-    clauses = failure.race.split("; and ")
+    assert failure._details.race
+    clauses = failure._details.race.split("; and ")
     assert len(clauses) == len(set(clauses))
     if bug.name in BYSTANDERS:
-        assert not re.search(BYSTANDERS[bug.name], " ".join((failure.race, *failure.passing)))
-    assert replay(bug.scenario, failure.passing_token).ok
-    assert text.count("<- cause") == len(failure.cause_steps) > 0
+        assert not re.search(
+            BYSTANDERS[bug.name], " ".join((failure._details.race, *failure._details.passing))
+        )
+    assert replay(bug.scenario, failure._details.passing_token).ok
+    assert text.count("<- cause") == len(failure._details.cause_steps) > 0
     assert re.search("routine ticks|unrelated events", text)

@@ -63,7 +63,7 @@ def test_a_planted_race_is_found_and_only_its_culprits_are_named(style: str, rac
     failure = failure_of(STYLES[style](test))
     assert str(failure.error) == race
     assert names_only_culprits(test, failure), failure.explain()
-    assert named_in(failure.race) == test.culprits
+    assert named_in(failure._details.race) == test.culprits
     assert named_in(without_list_of_events(failure.html())) == test.culprits
     assert explore(STYLES[style](replace(test, is_fixed=True)), 10).ok
 
@@ -119,11 +119,11 @@ SENTENCES = {
 @pytest.mark.parametrize("race", shop.CULPRITS)
 def test_the_report_on_the_shop_names_the_messages_that_race(race: str) -> None:
     failure = failure_of(shop.shop(race))
-    assert re.fullmatch(SENTENCES[race], failure.race)
-    drawn = {record.source for record in failure.trace if record.step in failure.relevant}
+    assert re.fullmatch(SENTENCES[race], failure._details.race)
+    drawn = {record.source for record in failure.trace if record.step in failure._details.relevant}
     programs = [path[1:].partition("#")[0] for path in drawn if "#" in path]
     assert sorted(programs) == sorted(shop.CULPRITS[race])
-    assert replay(shop.shop(race), failure.passing_token).ok
+    assert replay(shop.shop(race), failure._details.passing_token).ok
 
 
 async def in_tasks(sim: Simulation, programs: list[Any]) -> None:
@@ -176,7 +176,7 @@ def test_it_does_not_matter_how_the_test_starts_its_workflows(run_all: Any) -> N
         shop.check(sim)
 
     failure = failure_of(test)
-    messages = re.findall(r"\w+\(.*?\)", failure.race)
+    messages = re.findall(r"\w+\(.*?\)", failure._details.race)
     assert messages == ["Move(8, 'shipped', 'paid')", "Status(8)", "Move(8, 'cancelled', '')"]
     assert not re.search(r"Move\((7|9|10),", failure.explain(250))
     assert "needs:" not in failure.explain()

@@ -38,7 +38,7 @@ def test_a_stale_cache_is_found_and_told_as_one_request_that_was_held_back(seed:
     verdict = explore(stale_cache, 200, seed)
     assert held_for(verdict) > 10
     assert verdict.failure is not None
-    assert verdict.failure.runs_in_asyncio_order == 0
+    assert verdict.failure._details.runs_in_asyncio_order == 0
     assert replay(stale_cache, verdict.failure.token).deviations == verdict.failure.deviations
 
 

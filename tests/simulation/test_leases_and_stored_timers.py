@@ -208,7 +208,10 @@ def test_a_race_between_replicas_is_explained_by_its_messages() -> None:
 
     failure = explore(scenario, seed=1).failure
     assert failure is not None
-    assert failure.race == "'read' from book#1 on b came between 'read' and 'book' from book#1 on a"
+    assert (
+        failure._details.race
+        == "'read' from book#1 on b came between 'read' and 'book' from book#1 on a"
+    )
 
 
 @pytest.mark.search

@@ -490,7 +490,7 @@ def test_a_fault_of_the_network_is_found_and_replayed(kind: str, error: Any, wor
     assert failure is not None
     assert isinstance(failure.error, error)
     assert "listened at" not in " ".join(str(failure).split())
-    [fault] = failure.faults
+    [fault] = failure._details.faults
     assert words in fault
     assert words in failure.html()
     assert isinstance(replay(reads_all, failure.token).error, error)

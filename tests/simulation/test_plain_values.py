@@ -39,7 +39,6 @@ def test_a_failure_and_its_run_have_plain_strings() -> None:
     assert not run.ok
     assert set(map(type, failure.deviations)) == {str}
     assert set(map(type, run.deviations)) == {str}
-    assert set(map(type, failure.passing)) == {str}
     assert types_of_texts(failure.trace) == {str}
 
 

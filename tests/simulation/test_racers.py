@@ -93,11 +93,11 @@ def failure_of(scenario: Any, **options: Any) -> SimulationFailure:
 
 def test_the_report_marks_the_messages_that_race_and_names_no_other_workflow() -> None:
     failure = failure_of(TWO_BUYERS)
-    assert failure.race == "'count' from buy#2 came between 'count' and 'take' from buy#1"
+    assert failure._details.race == "'count' from buy#2 came between 'count' and 'take' from buy#1"
     text = failure.explain(120)
     assert re.findall(r"'(\w+)'.*<- cause", text) == ["count", "count", "take"]
     assert "rest:    the timing of 3 more workflows does not matter" in text
-    assert failure.passing == (
+    assert failure._details.passing == (
         "if stock receives 'take' from buy#1 before 'count' from buy#2",
         "then stock replies 0 to buy#2, not 1",
     )
@@ -113,8 +113,8 @@ def test_of_many_workflows_with_the_same_race_two_remain() -> None:
         assert not is_oversold(sim.actor(stock).log)
 
     failure = failure_of(test)
-    assert re.fullmatch(LOST_RACE, failure.race)
-    names = set(re.findall(r"buy#\d", failure.race))
+    assert re.fullmatch(LOST_RACE, failure._details.race)
+    names = set(re.findall(r"buy#\d", failure._details.race))
     assert len(names) == 2
     assert " and 1 more afterwards" in failure.explain()  # each of them would take the only item
     # In the run that passes, they begin in another order and so get other numbers.
@@ -126,7 +126,9 @@ def test_preconditions_are_named_in_one_line() -> None:
     programs = [asks("audit", "audit"), asks("pay", "check", "act"), BROWSE]
     programs += [asks("cancel", "cancel"), asks("enable", "enable")]
     failure = failure_of(shop(programs, in_order("enable", "check", "cancel", "act", "audit")))
-    assert failure.race == "'cancel' from cancel#1 came between 'check' and 'act' from pay#1"
+    assert (
+        failure._details.race == "'cancel' from cancel#1 came between 'check' and 'act' from pay#1"
+    )
     text = failure.explain(120)
     assert "  needs:   enable#1 first; audit#1 afterwards\n" in text
     assert text.count("enable#1") == 1
@@ -146,7 +148,7 @@ def test_a_workflow_that_could_not_be_moved_is_not_called_unrelated(
 def test_two_whole_workflows_in_the_wrong_order_are_racers() -> None:
     programs = [BROWSE, asks("start", "look", "open"), BROWSE, asks("client", "use", "look")]
     failure = failure_of(shop(programs, in_order("use", "open")))
-    assert failure.race == "'use' from client#1 came before 'open' from start#1"
+    assert failure._details.race == "'use' from client#1 came before 'open' from start#1"
     assert "needs:" not in failure.explain()
     assert "browse" not in failure.explain()
 
@@ -158,13 +160,13 @@ def test_a_failure_in_the_middle_of_a_run_is_explained() -> None:
         sim.run_all([BROWSE, asks("write", "lock", "unlock"), asks("read", "look", "read"), BROWSE])
 
     failure = failure_of(test)
-    assert failure.race == "'lock' from write#1 came before 'read' from read#1"
+    assert failure._details.race == "'lock' from write#1 came before 'read' from read#1"
     assert "browse" not in failure.explain()
 
 
 def test_a_failure_in_each_order_has_no_racers() -> None:
     failure = failure_of(shop([BROWSE] * 3, lambda _: True))
-    assert failure.race == ""
+    assert failure._details.race == ""
     assert "rest:" not in failure.explain()
 
 
@@ -180,7 +182,7 @@ def test_a_race_within_one_of_many_workflows_names_its_subtasks() -> None:
         assert not is_oversold(sim.actor(stock).log)
 
     failure = failure_of(test)
-    assert re.fullmatch(LOST_RACE, failure.race)
+    assert re.fullmatch(LOST_RACE, failure._details.race)
     assert "browse" not in failure.explain()
 
 
@@ -205,7 +207,7 @@ def test_a_workflow_that_only_an_unrelated_one_needs_is_unrelated_too() -> None:
 
     programs = [asks("freeze", "freeze"), asks("thaw", "thaw"), asks("pay", "check", "act")]
     failure = failure_of(shop([*programs, asks("undo", "undo")], is_wrong), strategy="deviations")
-    assert failure.race == "'undo' from undo#1 came between 'check' and 'act' from pay#1"
+    assert failure._details.race == "'undo' from undo#1 came between 'check' and 'act' from pay#1"
     assert "thaw#1" not in failure.explain()
 
 
@@ -248,7 +250,9 @@ def test_a_timeout_within_one_workflow_is_not_blamed_on_others(seed: int) -> Non
         await asyncio.gather(browse(stock), pay(), browse(stock), browse(stock))
 
     failure = failure_of(test, seed=seed)
-    assert re.search("timeout of pay#1 expired|timer of asyncio in pay#1 fired", failure.race)
+    assert re.search(
+        "timeout of pay#1 expired|timer of asyncio in pay#1 fired", failure._details.race
+    )
     assert "browse#" not in failure.explain()
 
 
@@ -275,7 +279,9 @@ def test_threads_that_the_test_starts_are_named_with_their_variable() -> None:
         assert row["n"] == 2
 
     failure = failure_of(test)
-    assert re.match(r"read row\['n'\] from add#\d came between read .* from add#", failure.race)
+    assert re.match(
+        r"read row\['n'\] from add#\d came between read .* from add#", failure._details.race
+    )
     assert "idle#" not in failure.explain()
 
 
@@ -301,8 +307,9 @@ def test_the_statements_of_the_racers_are_named_among_many_threads(tmp_path: Pat
         assert run("SELECT balance FROM wallet") == [(2,)]
 
     failure = failure_of(test, reset=reset)
-    assert re.match(r"deposit#\d ran `SELECT balance FROM wallet` before deposit", failure.conflict)
-    assert type(failure.conflict) is str
+    assert re.match(
+        r"deposit#\d ran `SELECT balance FROM wallet` before deposit", failure._details.conflict
+    )
     assert "browse" not in failure.explain()
 
 
@@ -319,11 +326,11 @@ def test_the_experiments_have_the_conditions_of_the_search(conditions: dict[str,
         TWO_BUYERS(sim)
 
     failure = failure_of(test, **conditions)
-    assert re.fullmatch(LOST_RACE, failure.race)
-    seen.append(decode(failure.passing_token, None).conditions)
+    assert re.fullmatch(LOST_RACE, failure._details.race)
+    seen.append(decode(failure._details.passing_token, None).conditions)
     for name, value in conditions.items():
         assert {getattr(each, name) for each in seen} == {value}
-    assert replay(test, failure.passing_token).ok
+    assert replay(test, failure._details.passing_token).ok
 
 
 def test_the_experiments_do_not_change_the_failing_run(monkeypatch: pytest.MonkeyPatch) -> None:

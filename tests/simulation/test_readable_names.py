@@ -14,7 +14,7 @@ from effactor_interpreters.fibers.phrases import phrase
 from effactor_interpreters.simulation.events.events import mention
 from effactor_interpreters.simulation.exploration.explore import failure_of
 from effactor_interpreters.simulation.reports.explain import describe_order, explain
-from effactor_interpreters.simulation.reports.facts import FailureFacts
+from effactor_interpreters.simulation.reports.facts import FailureDetails, FailureFacts
 from effactor_interpreters.simulation.reports.readable_names import one_line_phrase, render
 from effactor_interpreters.simulation.sandbox.threads.calls import TransportEvent
 
@@ -26,7 +26,11 @@ def test_a_message_that_looks_like_the_path_of_a_task_is_not_rewritten() -> None
     one = TraceRecord(1, "tell", "/pay#1/send#1", "/shop", "pay#1/send#1")
     other = TraceRecord(2, "tell", "/bank", "/shop", "close")
     failure = FailureFacts(
-        ValueError(), "", (describe_order(one, other),), Trace(()), clients=NAMES
+        ValueError(),
+        "",
+        (describe_order(one, other),),
+        Trace(()),
+        _details=FailureDetails(clients=NAMES),
     )
     assert "shop receives 'pay#1/send#1' from pay#1 before 'close'" in explain(failure, 200)
 

@@ -63,7 +63,7 @@ def test_a_small_test_has_a_full_report_and_its_budget_reads_no_clock(
 ) -> None:
     monkeypatch.delattr(budget, "perf_counter")
     failure = failure_of(lost_update)
-    assert failure.race
+    assert failure._details.race
     assert CUT_SHORT not in failure.explain()
 
 
@@ -79,7 +79,7 @@ def test_wherever_the_budget_ends_the_report_is_complete_or_says_that_it_is_not(
         assert isinstance(replay(scenario, failure.token).error, AssertionError)
         if CUT_SHORT not in failure.explain(200):
             assert failure.token == complete.token
-            assert failure.race == complete.race
+            assert failure._details.race == complete._details.race
 
 
 def test_without_any_rerun_the_report_still_doubts_an_order_that_asyncio_does_not_produce(
@@ -87,7 +87,7 @@ def test_without_any_rerun_the_report_still_doubts_an_order_that_asyncio_does_no
 ) -> None:
     allow_steps(monkeypatch, 0)
     failure = failure_of(overtaken)
-    assert failure.reruns == 0
+    assert failure._details.reruns == 0
     assert "weak:    asyncio does not produce this order" in failure.explain()
     assert CUT_SHORT in failure.html()
 
@@ -104,7 +104,7 @@ def test_no_rerun_begins_after_the_time_limit(hours: int, monkeypatch: pytest.Mo
     monkeypatch.setattr(budget, "perf_counter", lambda: hour * len(runs))
     failure = failure_of(scenario, time_limit=hour * hours)
     assert failure.is_cut_short
-    assert len(runs) <= failure.schedule + 1 + hours  # the first schedule runs twice
+    assert len(runs) <= failure._details.schedule + 1 + hours  # the first schedule runs twice
 
 
 def test_a_time_limit_replaces_the_budget_of_steps(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -141,7 +141,7 @@ def test_a_saved_token_has_a_report_if_the_budget_ends_in_a_stage(
     monkeypatch.setattr(trials, stage, lambda *_: allowed.budget.check(budget.MOST_STEPS + 1))
     failure = failure_with_racers(run, allowed)
     assert CUT_SHORT in failure.explain()
-    assert bool(failure.race) == (stage == "statement_cause")
+    assert bool(failure._details.race) == (stage == "statement_cause")
 
 
 @pytest.mark.search
@@ -160,8 +160,8 @@ def test_only_the_beginning_of_a_long_run_is_traced(monkeypatch: pytest.MonkeyPa
     monkeypatch.setattr(watching, "_LONG_RUN", 250)
     allow_steps(monkeypatch, 0)
     failure = failure_of(lambda sim: in_every_order(sim, 300))
-    assert failure.observe is not None
-    assert not failure.observe(failure.token).observer.is_complete
+    assert failure._observe is not None
+    assert not failure._observe(failure.token).observer.is_complete
 
 
 def test_long_runs_are_freed_during_a_search(monkeypatch: pytest.MonkeyPatch) -> None:

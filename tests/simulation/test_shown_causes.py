@@ -105,7 +105,9 @@ async def sender(desk: DeskRef) -> None:
 @pytest.mark.parametrize("seed", range(2))
 def test_a_task_and_its_only_child_can_be_the_culprits(visitors: int, seed: int) -> None:
     failure = failure_of(among_visitors(sender, visitors), seed)
-    assert failure.race == "'send' from sender#1 came before 'upload' from sender#1/upload#1"
+    assert (
+        failure._details.race == "'send' from sender#1 came before 'upload' from sender#1/upload#1"
+    )
     assert_names_no_visitor(failure)
 
 
@@ -114,7 +116,9 @@ def test_a_child_and_its_only_child_can_be_the_culprits() -> None:
         await asyncio.create_task(sender(desk))
 
     failure = failure_of(among_visitors(wrapper))
-    assert re.fullmatch(r"'send' from \S*sender#1 came before 'upload' from \S+", failure.race)
+    assert re.fullmatch(
+        r"'send' from \S*sender#1 came before 'upload' from \S+", failure._details.race
+    )
     assert_names_no_visitor(failure)
 
 
@@ -133,7 +137,7 @@ def test_a_program_and_its_fork_can_be_the_culprits() -> None:
         sim.run_all([look.then(look).named("visitor"), post(), look.named("visitor")])
 
     failure = failure_of(test)
-    assert failure.race == "'send' from post#1 came before 'upload' from a fork of post#1"
+    assert failure._details.race == "'send' from post#1 came before 'upload' from a fork of post#1"
     assert_names_no_visitor(failure)
 
 
@@ -146,10 +150,10 @@ async def borrower(desk: DeskRef) -> None:
 def test_a_workflow_and_a_scheduled_message_can_be_the_culprits(seed: int) -> None:
     failure = failure_of(among_visitors(borrower), seed)
     assert re.fullmatch(
-        r"the 'recall' timer of /desk fires before .*'renew' from borrower#1", failure.race
+        r"the 'recall' timer of /desk fires before .*'renew' from borrower#1", failure._details.race
     )
     assert_names_no_visitor(failure)
-    assert replay(among_visitors(borrower), failure.passing_token).ok
+    assert replay(among_visitors(borrower), failure._details.passing_token).ok
 
 
 def test_a_timer_is_named_although_the_sleeps_of_others_carry_the_clock_past_it() -> None:
@@ -160,7 +164,7 @@ def test_a_timer_is_named_although_the_sleeps_of_others_carry_the_clock_past_it(
 
     failure = failure_of(among_visitors(borrower, visit=visitor))
     assert re.fullmatch(
-        r"the 'recall' timer of /desk fires before .*'renew' from borrower#1", failure.race
+        r"the 'recall' timer of /desk fires before .*'renew' from borrower#1", failure._details.race
     )
     assert_names_no_visitor(failure)
 
@@ -177,7 +181,8 @@ def test_a_workflow_and_a_heartbeat_can_be_the_culprits() -> None:
 
     failure = failure_of(among_visitors(writer, cls=SweptDesk))
     assert re.fullmatch(
-        r"the periodic 'sweep' timer of /desk fires before .*'end' from writer#1", failure.race
+        r"the periodic 'sweep' timer of /desk fires before .*'end' from writer#1",
+        failure._details.race,
     )
     assert_names_no_visitor(failure)
 
@@ -196,7 +201,7 @@ def test_a_heartbeat_is_named_if_an_async_test_has_called_sim_spawn() -> None:
         await asyncio.gather(visitor(), writer(desk), visitor())
 
     failure = failure_of(test)
-    assert failure.race == (
+    assert failure._details.race == (
         "the periodic 'sweep' timer of /desk fires before desk receives 'end' from writer#1"
     )
     assert_names_no_visitor(failure)
@@ -225,7 +230,10 @@ def test_a_message_that_a_timer_has_caused_says_so() -> None:
         await among_visitors(writer)(sim)
 
     failure = failure_of(test)
-    assert failure.race == "'filed' from a timer of clerk came before 'withdraw' from writer#1"
+    assert (
+        failure._details.race
+        == "'filed' from a timer of clerk came before 'withdraw' from writer#1"
+    )
     assert_names_no_visitor(failure)
 
 
@@ -250,7 +258,7 @@ def test_a_workflow_and_an_idle_timer_can_be_the_culprits() -> None:
         await desk.ask("look")
 
     failure = failure_of(among_visitors(shopper, visit=visitor))
-    assert re.search(r"idle time of \S+/mine fires before .*shopper#1", failure.race)
+    assert re.search(r"idle time of \S+/mine fires before .*shopper#1", failure._details.race)
     assert "Basket/other" not in failure.explain(200)
     assert_names_no_visitor(failure)
 
@@ -273,7 +281,7 @@ def test_a_workflow_and_its_own_timeout_can_be_the_culprits(
                 await desk.ask("look", timeout=visitors_timeout)
 
     failure = failure_of(among_visitors(payer, visitors, visitor))
-    assert "the timeout of payer#1 expired" in failure.race
+    assert "the timeout of payer#1 expired" in failure._details.race
     assert_names_no_visitor(failure)
 
 
@@ -293,7 +301,7 @@ def test_a_timeout_is_no_cause_if_the_run_without_it_fails_in_another_way(seed: 
 
         await asyncio.gather(closer(), payer())
 
-    assert replay(test, failure_of(test, seed).passing_token).ok
+    assert replay(test, failure_of(test, seed)._details.passing_token).ok
 
 
 def test_the_timer_of_a_durable_run_is_not_said_to_be_in_the_test() -> None:
@@ -306,7 +314,7 @@ def test_without_a_swap_the_report_has_no_cause_and_shows_only_the_suspects(
     monkeypatch.setattr(racers, "deciding_swap", lambda *_: None)
     failure = failure_of(among_visitors(sender))
     text = failure.explain(200)
-    assert failure.race == ""
+    assert failure._details.race == ""
     assert "cause:" not in text
     suspects = "no rerun has shown the cause, or has cleared sender#1"
     assert f"  suspect: {suspects}\n" in text
@@ -366,4 +374,4 @@ def test_passes_says_before_for_two_items_of_a_stream() -> None:
         assert sim.actor(desk).log[-1] == "b"
 
     passes = "if desk receives 'a' from to_list#1 before 'b' from to_list#1"
-    assert failure_of(test).passing[0] == passes
+    assert failure_of(test)._details.passing[0] == passes

@@ -60,7 +60,7 @@ def test_they_are_undone_beside_a_fault_too() -> None:
 
     failure = explore(scenario, 1000, 0, "pos", Faults(1, buggify=True)).failure
     assert failure is not None
-    assert len(failure.faults) == 1
+    assert len(failure._details.faults) == 1
     assert len(failure.deviations) == 1 + 4
     again = replay(scenario, failure.token)
     assert type(again.error) is Deadlock
@@ -107,7 +107,7 @@ def test_one_fault_is_left_of_many(strategy: str) -> None:
     for seed in range(5):
         failure = explore(moving(Teller), 2000, seed, strategy, faults).failure
         assert failure is not None
-        assert len(failure.deviations) == len(failure.faults) == 1
+        assert len(failure.deviations) == len(failure._details.faults) == 1
 
 
 @pytest.mark.search
@@ -146,7 +146,7 @@ def test_a_long_livelock_is_shrunk_in_fewer_runs(monkeypatch: pytest.MonkeyPatch
         failure = explore(scenario, max_steps=200).failure
         assert failure is not None
         assert isinstance(failure.error, Livelock)
-        return failure.reruns
+        return failure._details.reruns
 
     enough = reruns()
     assert enough > 10
@@ -180,7 +180,7 @@ def test_nothing_can_be_removed_from_a_shrunk_failure_however_many_runs_that_tak
     for seed in range(3):
         failure = explore(scenario, seed=seed, strategy="random").failure
         assert failure is not None
-        assert failure.reruns > 3
+        assert failure._details.reruns > 3
         assert not failure.is_cut_short
         recording = decode(failure.token, None)
         setup = Setup(as_scenario("replay", scenario), recording.seed, 10_000, recording.conditions)
@@ -215,5 +215,5 @@ def test_shrinking_counts_its_runs(monkeypatch: pytest.MonkeyPatch) -> None:
         failure = explore(scenario, 100, seed=seed, strategy="pos", max_delay=MAX_DELAY).failure
         if failure is not None:
             shrunk += 1
-            assert failure.reruns == runs[0]
+            assert failure._details.reruns == runs[0]
     assert shrunk >= 2

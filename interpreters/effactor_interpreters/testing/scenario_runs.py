@@ -349,7 +349,7 @@ class ItemSearch:
         failure = self._failure
         if failure is None or self._limit.has_expired or not _is_finding(failure.error):
             return
-        failure = replace(failure, command=_command(self._item, failure))
+        failure = failure._with_details(command=_command(self._item, failure))
         # Within this block, quitting the debugger raises no `Exception`, so it is not caught below.
         with guarded():
             self._try_to_write_page(failure)

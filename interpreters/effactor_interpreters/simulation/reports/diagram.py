@@ -186,9 +186,10 @@ def with_untraced(failure: FailureFacts, drawn: Iterable[TraceRecord]) -> tuple[
     The extra records have negative numbers.
     """
     after: dict[int, list[TraceRecord]] = {}
-    for dead_letter in failure.dead_letters:
+    details = failure._details
+    for dead_letter in details.dead_letters:
         after.setdefault(dead_letter.step, []).append(dead_letter)
-    beaten = {message.step: message for message in failure.late}
+    beaten = {message.step: message for message in details.late}
     found: list[TraceRecord] = []
     added = 0
     for record in drawn:
@@ -197,7 +198,7 @@ def with_untraced(failure: FailureFacts, drawn: Iterable[TraceRecord]) -> tuple[
             subject = record.subject
             words = _Words(subject.label if isinstance(subject, DatabaseRequest) else str(subject))
             found[-1] = replace(record, target=record.source, subject=words)
-        if record.step in beaten and failure.details.draws_overtaken_messages:
+        if record.step in beaten and details.draws_overtaken_messages:
             added += 1
             message = beaten[record.step]
             words = _Words(f"late {brief(message.subject)}")
@@ -223,14 +224,14 @@ def with_untraced(failure: FailureFacts, drawn: Iterable[TraceRecord]) -> tuple[
 def _wait_cycle(failure: FailureFacts, at: float, added: int) -> tuple[TraceRecord, ...]:
     """Return a record for each participant in a deadlock that waits for a reply."""
     records: list[TraceRecord] = []
-    for wait in failure.details.waits:
+    for wait in failure._details.waits:
         if wait.reply is not None:
             number = added + len(records) + 1
             who = path_of(wait.who)
             whom = path_of(wait.reply.actor)
             words = _Words(f"waits ({wait.reply.message})")
             records.append(TraceRecord(-number, "tell", who, whom, words, at))
-    return renamed(records, failure.clients)
+    return renamed(records, failure._details.clients)
 
 
 def path_of(name: str, trace: Iterable[TraceRecord] = ()) -> str:
@@ -255,7 +256,8 @@ def with_readable_names(failure: FailureFacts) -> FailureFacts:
     The copy is only for display: its paths no longer match the paths in a replay.
     """
     failure = with_annotations(failure)
-    names = failure.clients
+    details = failure._details
+    names = details.clients
     if not names and not any(isinstance(each.target, ReplicaPath) for each in failure.trace):
         return failure
 
@@ -282,20 +284,17 @@ def with_readable_names(failure: FailureFacts) -> FailureFacts:
         error.waiting = waiting
     heartbeats = tuple(
         Heartbeat([list(renamed(tick, names)) for tick in each.ticks])
-        for each in failure.details.heartbeats
+        for each in details.heartbeats
     )
-    return replace(
-        failure,
-        error=error,
-        deviations=named(failure.deviations),
-        passing=named(failure.passing),
-        conflict=named([failure.conflict])[0],
-        trace=Trace(renamed(map(reworded, failure.trace), names)),
-        dead_letters=renamed(failure.dead_letters, names),
-        late=renamed(failure.late, names),
-        details=replace(
-            failure.details, waits=tuple(map(located, failure.details.waits)), heartbeats=heartbeats
-        ),
+    trace = Trace(renamed(map(reworded, failure.trace), names))
+    readable = replace(failure, error=error, deviations=named(failure.deviations), trace=trace)
+    return readable._with_details(
+        passing=named(details.passing),
+        conflict=named([details.conflict])[0],
+        dead_letters=renamed(details.dead_letters, names),
+        late=renamed(details.late, names),
+        waits=tuple(map(located, details.waits)),
+        heartbeats=heartbeats,
     )
 
 

@@ -76,7 +76,7 @@ class ComparedRuns(NamedTuple):
 def compare_runs(failure: FailureFacts, observe: Callable[[str], ObservedRun]) -> ComparedRuns:
     """Rerun the failing and the passing run, by passing their tokens to *observe*."""
     failure = with_annotations(failure)
-    runs = [observe(token) for token in (failure.token, failure.passing_token) if token]
+    runs = [observe(token) for token in (failure.token, failure._details.passing_token) if token]
     # If the run that should pass has failed this time, don't show it as the passing run.
     if runs[-1].error is not None:
         del runs[1:]
@@ -87,10 +87,11 @@ def compare_runs(failure: FailureFacts, observe: Callable[[str], ObservedRun]) -
         # without being redacted, so they might contain part of a secret.
         failure = replace(failure, error=again.error, deviations=tuple(again.deviations))
     if not again.is_swept:
-        failure = replace(failure, died=again.run.died, trace=again.run.recorded.trace)
+        failure = replace(failure, trace=again.run.recorded.trace)
+        failure = failure._with_details(died=again.run.died)
     failure = with_readable_names(failure)
     steps = steps_of_runs(runs)
-    if not failure.details.draws_overtaken_messages:
+    if not failure._details.draws_overtaken_messages:
         steps = [{key: step for key, step in each.items() if not step.is_late} for each in steps]
     failing, *others = steps
     passing = others[0] if others else {}
@@ -122,7 +123,7 @@ def failure_element(runs: ComparedRuns) -> str:
             twin.number = number
     _add_remarks(twins, runs.deaths)
     # The records of a crash sweep, or of a rerun that went otherwise, have other numbers.
-    is_same_trace = runs.is_repeated and failure.strategy != explain.SWEEP
+    is_same_trace = runs.is_repeated and failure._details.strategy != explain.SWEEP
     ticks = explain.folded_ticks(failure) if is_same_trace else FoldedTicks()
     _mark_routine(runs, ticks)
     sentence = "".join(map(_part, _capitalized(story)))
@@ -172,7 +173,9 @@ def _other_workflows(failure: FailureFacts) -> str:
 def _heading(failure: FailureFacts) -> str:
     error = failure.error
     title = title_of(error)
-    where = "a crash sweep" if failure.strategy == explain.SWEEP else failure.scenario
+    where = (
+        "a crash sweep" if failure._details.strategy == explain.SWEEP else failure._details.scenario
+    )
     heading = f'<p class="about">{safe_html(f"{type(error).__name__} in {where}")}</p>'
     heading += f"<h1>{safe_html(title)}</h1>"
     rest = without_addresses(text_of(error)).removeprefix(title).strip()
@@ -185,7 +188,7 @@ def _story_of_search(failure: FailureFacts, steps: KeyedSteps) -> FailureSentenc
 
     It highlights the deviations, faults, crashes and deadlocked waits.
     """
-    marked = {*failure.steps, *failure.fault_steps}
+    marked = {*failure._details.steps, *failure._details.fault_steps}
     chosen: set[DiagramStep] = set()
     latest_writes: dict[str, DiagramStep] = {}
     for step in steps.values():
@@ -265,7 +268,7 @@ def _effect(step: DiagramStep, twin: DiagramStep | None) -> str:
 def _runs_to_draw(runs: ComparedRuns) -> list[DrawnRun]:
     error = runs.failure.error
     has_crash = any(step.kind == "crash" for step in runs.failing.values())
-    is_swept = runs.failure.strategy == explain.SWEEP and has_crash
+    is_swept = runs.failure._details.strategy == explain.SWEEP and has_crash
     line = None if isinstance(error, Violation) else raising_line(error)
     # `line.text` is empty if the source code is not available.
     where = f"{line.place}: {line.text}" if line and line.text else ""

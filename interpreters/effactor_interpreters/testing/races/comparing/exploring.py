@@ -134,7 +134,7 @@ def _search(
             found = race_search.search(plans, schedules, deadline)
         except SerialRunFailed as failed:
             failure = failure_of(failed.run, trials.scenario)
-            failure = replace(failure, command=f"{_WHERE}(...)")
+            failure = failure._with_details(command=f"{_WHERE}(...)")
             return Verdict(ok=False, runs=0, exhausted=False, failure=failure, bound=None)
         if found.interleaving is Interleaving.NEVER:
             found.warnings.add([NEVER_INTERLEAVED])
@@ -145,7 +145,7 @@ def _search(
 
 
 def _with_command(failure: SimulationFailure) -> SimulationFailure:
-    return replace(failure, command=f'{_WHERE}(..., token="{failure.token}")')
+    return failure._with_details(command=f'{_WHERE}(..., token="{failure.token}")')
 
 
 def _with_remarks(verdict: Verdict, race_search: RaceSearch) -> Verdict:

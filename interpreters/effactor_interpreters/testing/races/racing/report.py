@@ -98,7 +98,7 @@ def finding_in_words(
         return "\n".join([*lines, _labelled("differs", f"{wrong}, in some runs")])
     # There is no need to shrink the schedule, because the search tries the simplest ones first.
     failure = with_cause(failure_of(failing, found.scenario), found.cause)
-    failure = replace(failure, observe=observed, command=options.command)
+    failure = replace(failure, _observe=observed)._with_details(command=options.command)
     failed = found.evidence.errors if finding.kind == "error" else ()
     lines += _what_differs(failure.error, failed, options.root)
     lines += _cause(failure, options.root)
@@ -146,10 +146,11 @@ def frames_from_user(error: BaseException) -> list[FrameSummary]:
 
 
 def _cause(failure: SimulationFailure, root: Path) -> Iterator[str]:
-    assert failure.observe is not None
-    story = compare_runs(failure, failure.observe).story
+    assert failure._observe is not None
+    story = compare_runs(failure, failure._observe).story
     if story is None:
-        yield from [_labelled("cause", failure.conflict)] if failure.conflict else ()
+        if failure._details.conflict:
+            yield _labelled("cause", failure._details.conflict)
         return
     yield _labelled("cause", story.sentence())
     for step in story.steps:
