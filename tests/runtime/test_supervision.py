@@ -424,7 +424,7 @@ def test_while_an_actor_fails_to_start_its_children_and_its_errors_are_its_own(
             with pytest.raises(error):
                 await ref.ask(message)
         with pytest.raises(OSError, match="no database"):
-            await between_messages(system, "/d", lambda _: log.append("too early"))
+            await between_messages(system, "/d", lambda actor: actor.load_state("state"))
         Depends.away = False
         assert await ref.ask("back") == "back"
         assert await child.ask("lives") == "lives"
