@@ -79,8 +79,8 @@ async def sequential(effort: Effort, system: ActorSystem) -> list[Row]:
     )
     await stop_all(others.values())
     return [
-        speedup(TOPIC, "one by one, async def", measured, "async", "classic async", 5),
-        speedup(TOPIC, "one by one, def", measured, "def", "classic def", 5),
+        speedup(TOPIC, "one by one, async def", measured, "async", "classic async", 6.3),
+        speedup(TOPIC, "one by one, def", measured, "def", "classic def", 6.6),
     ]
 
 

@@ -10,7 +10,7 @@ from tempfile import TemporaryDirectory
 from typing import Final
 
 from benchmarks.durable import counting, nothing
-from benchmarks.measuring import Effort, Row
+from benchmarks.measuring import TIME_MARGIN, Effort, Row, at_most
 from effactor import ActorSystem, Do, free_call, free_wait_for_signal, program
 from effactor.durable import Durable, RunStatus
 
@@ -78,7 +78,7 @@ async def _long_run(effort: Effort, path: Path) -> Row:
         share = (time.process_time() - used) / (time.perf_counter() - began)
     what = f"a run of {LONG_RUN:,} steps, signalled every {SIGNAL_INTERVAL:g} s"
     detail = f"{effort.repetitions} signals, on SQLite"
-    return Row(TOPIC, what, 100 * share, "% of a core", detail, 2, at_least=False)
+    return Row(TOPIC, what, 100 * share, "% of a core", detail, at_most(0.4, TIME_MARGIN))
 
 
 async def _behind_a_batch(
@@ -109,7 +109,7 @@ async def _behind_a_batch(
             queued = sum(not _has_begun(each) for each in await durable.runs("running"))
     what = f"a signalled run behind {QUEUED:,} runs that {kind}"
     detail = f"{queued:,} were still queued after it, on SQLite"
-    return Row(TOPIC, what, median(delays), "s", detail, 1, at_least=False)
+    return Row(TOPIC, what, median(delays), "s", detail, at_most(1))
 
 
 def _has_begun(status: RunStatus) -> bool:

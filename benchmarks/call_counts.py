@@ -14,7 +14,7 @@ from collections import Counter
 from collections.abc import Awaitable
 from typing import NamedTuple
 
-from benchmarks.measuring import Row
+from benchmarks.measuring import COUNT_MARGIN, Row, at_most
 
 
 class Calls(NamedTuple):
@@ -23,10 +23,10 @@ class Calls(NamedTuple):
     of_python: float
     of_built_ins: float
 
-    def row(self, topic: str, what: str, target: int) -> Row:
-        """Make the row that compares the calls with their upper bound."""
+    def row(self, topic: str, what: str, baseline: float) -> Row:
+        """Make the row that compares the calls with the count that a page shows."""
         detail = f"of Python functions; {self.of_python + self.of_built_ins:,.0f} with built-ins"
-        return Row(topic, what, self.of_python, "calls", detail, target, at_least=False)
+        return Row(topic, what, self.of_python, "calls", detail, at_most(baseline, COUNT_MARGIN))
 
 
 class CallCounter:

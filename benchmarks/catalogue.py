@@ -18,6 +18,7 @@ MODULES: Final = {
     "load": "load",
     "programs": "programs",
     "combinators": "combinators",
+    "calls": "calls",
     "others": "others",
     "engine": "engine",
     "streams": "streams",

@@ -13,7 +13,7 @@ from tempfile import TemporaryDirectory
 from typing import Final
 
 from benchmarks.durable import MILLI, counting, nothing
-from benchmarks.measuring import Comparison, Effort, Row
+from benchmarks.measuring import RATIO_MARGIN, Comparison, Effort, Row, at_most
 from benchmarks.on_postgres import SETTINGS, Server, support
 from effactor import ActorSystem, Do, free_call, program
 from effactor.durable import Durable
@@ -60,4 +60,5 @@ async def _costs(
                 processor.samples[name].append((processor_time() - used_before) / calls)
     what = f"a checkpoint against a step, {engine}, CPU time"
     detail = f"{processor.seconds('checkpoint') * MILLI:.2g} ms"
-    return Row(TOPIC, what, processor.ratio("checkpoint", "step"), "x", detail, 1, at_least=False)
+    target = at_most(0.5, RATIO_MARGIN)
+    return Row(TOPIC, what, processor.ratio("checkpoint", "step"), "x", detail, target)

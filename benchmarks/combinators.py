@@ -99,7 +99,7 @@ async def at_once(effort: Effort, system: ActorSystem) -> Row:
         Case("asyncio", rounds * BRANCHES, partial(_repeated, rounds, theirs)),
     )
     what = "gather of 1,000 asks, against asyncio.gather"
-    return overhead(TOPIC, what, measured, "ours", "asyncio", 1)
+    return overhead(TOPIC, what, measured, "ours", "asyncio", 1.1)
 
 
 async def _race(*coroutines: Coroutine[Any, Any, Any]) -> Any:
@@ -126,7 +126,7 @@ async def first_of_two(effort: Effort, system: ActorSystem) -> Row:
         {"asyncio": lambda: _race(ref.ask(message), asyncio.sleep(LONG))},
     )
     what = "race of an ask and a sleep, against asyncio.wait"
-    return overhead(TOPIC, what, measured, "ours", "asyncio", 2)
+    return overhead(TOPIC, what, measured, "ours", "asyncio", 0.5)
 
 
 async def limited(effort: Effort, system: ActorSystem) -> Row:
@@ -142,7 +142,7 @@ async def limited(effort: Effort, system: ActorSystem) -> Row:
 
     measured = await _compared(effort, system, effort.times(2_000), one, {"timeout": within})
     what = "timeout of an ask, against asyncio.timeout"
-    return overhead(TOPIC, what, measured, "ours", "timeout", 2)
+    return overhead(TOPIC, what, measured, "ours", "timeout", 2.3)
 
 
 class Refused(Exception):

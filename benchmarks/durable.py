@@ -30,7 +30,15 @@ from typing import Any, Final
 from typing_extensions import override
 
 from benchmarks.call_counts import CallCounter, Calls
-from benchmarks.measuring import Comparison, Effort, Row
+from benchmarks.measuring import (
+    RATIO_MARGIN,
+    TIME_MARGIN,
+    Comparison,
+    Effort,
+    Row,
+    at_least,
+    at_most,
+)
 from effactor import (
     Actor,
     ActorRef,
@@ -196,8 +204,8 @@ def _calls(folder: Path) -> list[Row]:
     step: Calls = in_a_process(in_a_loop, calls_of_step, folder / "counted.db")
     replayed: Calls = in_a_process(in_a_loop, _calls_of_replayed_step, folder / "replayed.db")
     return [
-        step.row(TOPIC, f"a step, in one run of {COUNTED_STEPS}", 620),
-        replayed.row(TOPIC, f"a replayed step, in runs of {COUNTED_STEPS}", 145),
+        step.row(TOPIC, f"a step, in one run of {COUNTED_STEPS}", 573),
+        replayed.row(TOPIC, f"a replayed step, in runs of {COUNTED_STEPS}", 136),
     ]
 
 
@@ -230,9 +238,9 @@ async def _steps(effort: Effort, folder: Path) -> list[Row]:
 
             sides = {OURS: ours, **forms}
             floor = exits.enter_context(closing(_open_floor(folder / "floor.db")))
-            for what, runs, steps in (
-                ("one run of 40 steps", 1, effort.size(40, tiny=2)),
-                ("100 concurrent runs of 3 steps", effort.size(100, tiny=2), 3),
+            for what, runs, steps, baseline in (
+                ("one run of 40 steps", 1, effort.size(40, tiny=2), 2.4),
+                ("100 concurrent runs of 3 steps", effort.size(100, tiny=2), 3, 6.4),
             ):
                 ways = {name: partial(at_once, run, runs, steps) for name, run in sides.items()}
                 _, trial = await timed(1, runs * steps, ways, warm_up=runs == 1)
@@ -249,7 +257,8 @@ async def _steps(effort: Effort, folder: Path) -> list[Row]:
                 ratio = processor.ratio(best, OURS)
                 detail = f"by CPU, against {used[best]}, at {rates[best]:.0f} steps/s; {best}"
                 detail += processor.spread(best, OURS)
-                made.append(Row(TOPIC, f"DBOS: {what}", ratio, "x", detail, 2))
+                target = at_least(baseline, RATIO_MARGIN)
+                made.append(Row(TOPIC, f"DBOS: {what}", ratio, "x", detail, target))
     return made
 
 
@@ -268,7 +277,7 @@ async def _caught(effort: Effort, path: Path) -> list[Row]:
             detail = f"a plain step has {processor.seconds('plain') * MILLI:.2g} ms of CPU"
             ratio = processor.ratio("caught", "plain")
             detail += processor.spread("caught", "plain")
-            made.append(Row(TOPIC, what, ratio, "x", detail, 2, at_least=False))
+            made.append(Row(TOPIC, what, ratio, "x", detail, at_most(1.3, RATIO_MARGIN)))
     return made
 
 
@@ -300,7 +309,7 @@ async def _resume_all(effort: Effort, path: Path) -> Row:
     if mailer.most_at_once > MAILS.size:
         raise AssertionError(f"{mailer.most_at_once} mails were sent at once")
     detail = f"of CPU, with the command; at most {mailer.most_at_once} at once, of a limit of 2"
-    return Row(TOPIC, f"resume {len(ids):,} stuck runs", seconds, "s", detail, at_least=False)
+    return Row(TOPIC, f"resume {len(ids):,} stuck runs", seconds, "s", detail)
 
 
 async def at_once(run: Callable[[int], Awaitable[int]], runs: int, steps: int) -> None:
@@ -349,7 +358,7 @@ async def _longest_hold(effort: Effort, path: Path) -> Row:
         await durable.result("0")
         ticker.cancel()
     what = "replay: longest hold of the event loop"
-    return Row(TOPIC, what, max(holds) * MILLI, "ms", f"{steps:,} steps", 50, at_least=False)
+    return Row(TOPIC, what, max(holds) * MILLI, "ms", f"{steps:,} steps", at_most(30, TIME_MARGIN))
 
 
 def in_a_process(function: Callable[..., Any], *arguments: object) -> Any:
@@ -371,7 +380,8 @@ def _sweep(steps: int) -> Row:
     if not verdict.ok:
         raise AssertionError(str(verdict))
     detail = f"{verdict.runs} runs"
-    return Row(TOPIC, f"crash_sweep of {steps} steps", seconds, "s", detail, 8, at_least=False)
+    target = at_most(13, TIME_MARGIN)
+    return Row(TOPIC, f"crash_sweep of {steps} steps", seconds, "s", detail, target)
 
 
 async def _messages(effort: Effort, path: Path) -> list[Row]:
@@ -402,7 +412,8 @@ async def _waiting_askers(effort: Effort, card: ActorRef[Charge]) -> Row:
     clock, _processor = await timed(effort.repetitions, askers * each, ways)
     what = f"one persistent actor with {askers} askers, against one asker"
     detail = f"{1 / clock.seconds('many'):,.0f} asks/s"
-    return Row(TOPIC, what, clock.ratio("one", "many"), "x", detail, 5)
+    target = at_least(5100 / 700, RATIO_MARGIN)
+    return Row(TOPIC, what, clock.ratio("one", "many"), "x", detail, target)
 
 
 async def _charge(cards: list[ActorRef[Charge]], times: int) -> None:

@@ -41,8 +41,8 @@ async def _against(effort: Effort, ours: Side, theirs: Side, how: str) -> Row:
         for name, side in (("ours", ours), ("theirs", theirs))
     ]
     comparison = await compare(effort, *cases)
-    target = None if how else 30
-    return speedup(TOPIC, f"send_message{how}", comparison, "ours", "theirs", target)
+    baseline = 26 if how else 45
+    return speedup(TOPIC, f"send_message{how}", comparison, "ours", "theirs", baseline)
 
 
 class Side:

@@ -26,7 +26,19 @@ from typing import Any, Final, NamedTuple
 from typing_extensions import override
 
 from benchmarks.actors import Computing, Echo, Get, Plain, echo
-from benchmarks.measuring import Case, Comparison, Effort, Row, compare, overhead, speedup
+from benchmarks.measuring import (
+    MEMORY_MARGIN,
+    TIME_MARGIN,
+    Case,
+    Comparison,
+    Effort,
+    Row,
+    Target,
+    at_most,
+    compare,
+    overhead,
+    speedup,
+)
 from effactor import Actor, ActorRef, ActorSystem, pool
 from effactor.hosts import ProcessHosts, RayHosts
 
@@ -68,7 +80,7 @@ async def two_against_one(effort: Effort, engine: str, hosts: ProcessHosts | Ray
         cases = asking("two", 1, [two] * 8, work), asking("one", 1, [one] * 8, work)
         measured = await compare(effort, *cases, clock=time.perf_counter)
     what = f"a pool of two that compute, against one, {engine}"
-    return speedup(TOPIC, what, measured, "two", "one", 1.8)
+    return speedup(TOPIC, what, measured, "two", "one", 1.9)
 
 
 async def on_processes(effort: Effort) -> list[Row]:
@@ -94,7 +106,9 @@ async def on_processes(effort: Effort) -> list[Row]:
             )
     return [
         *made,
-        overhead(TOPIC, "a lone ask, against ProcessPoolExecutor", lone, "ours", quicker(lone), 2),
+        overhead(
+            TOPIC, "a lone ask, against ProcessPoolExecutor", lone, "ours", quicker(lone), 1.3
+        ),
     ]
 
 
@@ -155,15 +169,30 @@ async def large_echo(effort: Effort) -> list[Row]:
     size = effort.size(LARGE, tiny=1_000_000)
     costs = [await echo_cost(size) for _ in range(effort.repetitions)]
 
-    def row(what: str, values: list[float], unit: str, target: float) -> Row:
+    def row(what: str, values: list[float], unit: str, target: Target) -> Row:
         name = f"an echo of 200 MB: {what}"
         detail = f"at worst {max(values):.3g}"
-        return Row(TOPIC, name, median(values), unit, detail, target, at_least=False)
+        return Row(TOPIC, name, median(values), unit, detail, target)
 
     return [
-        row("peak memory of the host", [cost.host_peak for cost in costs], "x", 4),
-        row("peak memory of the home", [cost.home_peak for cost in costs], "x", 4),
-        row("longest hold of the home's loop", [cost.longest_hold for cost in costs], "ms", 50),
+        row(
+            "peak memory of the host",
+            [cost.host_peak for cost in costs],
+            "x",
+            at_most(1, MEMORY_MARGIN),
+        ),
+        row(
+            "peak memory of the home",
+            [cost.home_peak for cost in costs],
+            "x",
+            at_most(2, MEMORY_MARGIN),
+        ),
+        row(
+            "longest hold of the home's loop",
+            [cost.longest_hold for cost in costs],
+            "ms",
+            at_most(16, TIME_MARGIN),
+        ),
     ]
 
 
@@ -201,8 +230,8 @@ async def on_ray(effort: Effort) -> list[Row]:
     at_once = f"{AT_ONCE} asks at once"
     return [
         *made,
-        overhead(TOPIC, "a lone ask, against a Ray actor", lone, "ours", quicker(lone), 1.8),
-        speedup(TOPIC, f"{at_once}, against a Ray actor", many, "ours", quicker(many), 3),
+        overhead(TOPIC, "a lone ask, against a Ray actor", lone, "ours", quicker(lone), 2.1),
+        speedup(TOPIC, f"{at_once}, against a Ray actor", many, "ours", quicker(many), 2.7),
         speedup(TOPIC, f"{at_once} of one actor, against a Ray actor", many, "one", quicker(many)),
         speedup(TOPIC, f"the same with concurrency={AT_ONCE}", many, "shared", quicker(many)),
     ]

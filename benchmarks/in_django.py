@@ -36,7 +36,15 @@ from django.test.utils import setup_test_environment
 
 from benchmarks import transactions
 from benchmarks.durable import MILLI, OURS, in_a_loop, in_a_process
-from benchmarks.measuring import Comparison, Effort, Row
+from benchmarks.measuring import (
+    RATIO_MARGIN,
+    TIME_MARGIN,
+    Comparison,
+    Effort,
+    Row,
+    at_least,
+    at_most,
+)
 from benchmarks.on_postgres import SETTINGS, Server, support
 from benchmarks.transactions import DBOS, STEPS
 from effactor import Do, Timeout, free_call, free_thread, program
@@ -49,9 +57,7 @@ IMPORTED: Final = 400
 FIRST_STEPS: Final = 100
 BACKLOG: Final = 300
 STEP_SECONDS: Final = 10
-STEP_TARGET: Final = 1.2
 EAGER_TESTS: Final = 30
-EAGER_TARGET: Final = 50  # milliseconds
 POOLED: Final = "with Django's pool"
 UNPOOLED: Final = "without a pool"
 
@@ -249,7 +255,7 @@ def _backlog(effort: Effort, server: Server) -> Row:
         most = max(durable.result(str(number)) for number in range(runs))  # it raises an error
     what = f"a backlog of {runs} steps of {seconds} s, each with a timeout of 30 s"
     detail = f"at most, and no error; {time.perf_counter() - began:.0f} s by the clock"
-    return Row(TOPIC, what, most, "connections", detail, 50, at_least=False)
+    return Row(TOPIC, what, most, "connections", detail, at_most(50))
 
 
 async def rows(effort: Effort) -> list[Row]:
@@ -284,17 +290,18 @@ async def rows(effort: Effort) -> list[Row]:
     made = [Row(TOPIC, what, views.seconds(OURS) * MILLI, "ms", "of CPU")]
     detail = f"against {views.seconds(DBOS) * MILLI:.3g} ms"
     detail += views.spread(DBOS, OURS)
-    made.append(Row(TOPIC, f"DBOS: {what}", views.ratio(DBOS, OURS), "x", detail, 1))
+    target = at_least(1 / 1.4, RATIO_MARGIN)
+    made.append(Row(TOPIC, f"DBOS: {what}", views.ratio(DBOS, OURS), "x", detail, target))
     what = f"an import of {IMPORTED} starts, until they are admitted"
     made.append(Row(TOPIC, what, median(imports), "s", "of CPU"))
     made.append(Row(TOPIC, "from a commit to the first step", delay * MILLI, "ms", "the median"))
-    for side in POOLED, UNPOOLED:
+    for side, baseline in {POOLED: 0.94, UNPOOLED: 4.4}.items():
         detail = f"{steps.seconds(side) * MILLI:.3g} ms against {steps.seconds(OURS) * MILLI:.3g}"
         what = f"an @atomic {side}, over a @transaction"
         ratio = steps.ratio(side, OURS)
         detail += steps.spread(side, OURS)
-        made.append(Row(TOPIC, what, ratio, "x", detail, STEP_TARGET, at_least=False))
+        made.append(Row(TOPIC, what, ratio, "x", detail, at_most(baseline, RATIO_MARGIN)))
     what = "an eager worker in a test that starts a workflow of two steps"
     detail = f"more; {without_start:.2f} ms if it starts nothing"
-    made.append(Row(TOPIC, what, with_start, "ms", detail, EAGER_TARGET, at_least=False))
+    made.append(Row(TOPIC, what, with_start, "ms", detail, at_most(11, TIME_MARGIN)))
     return [*made, backlog]

@@ -17,7 +17,7 @@ from tempfile import TemporaryDirectory
 from typing import Any, Final
 
 from benchmarks.durable import in_a_loop, in_a_process
-from benchmarks.measuring import Case, Effort, Row, compare, overhead, speedup
+from benchmarks.measuring import Case, Effort, Row, at_most, compare, overhead, speedup
 from benchmarks.on_postgres import SETTINGS, Server, support
 from effactor import ActorSystem, Do, free_call, free_wait_for_signal, program
 from effactor.durable import Durable
@@ -104,8 +104,10 @@ async def _costs(effort: Effort, server: Server) -> list[Row]:
             cases.append(case("DBOS", enqueue))
             comparison = await compare(effort, *cases, clock=server.processor_time)
     made = [
-        overhead(TOPIC, f"a {name} round, against start and signal", comparison, name, "both", 1.2)
-        for name in ("first", "later")
+        overhead(
+            TOPIC, f"a {name} round, against start and signal", comparison, name, "both", baseline
+        )
+        for name, baseline in {"first": 1.4 / 1.9, "later": 1.8 / 1.9}.items()
     ]
     what = "DBOS: a later round, against its deduplicated queue"
     made.append(speedup(TOPIC, what, comparison, "later", "DBOS"))
@@ -140,7 +142,7 @@ async def _behind_backlog(effort: Effort, server: Server) -> list[Row]:
             seconds = await delays()
             what = f"a run beside {backlog:,} due runs, {when}"
             detail = f"until its first step; at most {max(seconds):.3f} s"
-            made.append(Row(TOPIC, what, median(seconds), "s", detail, 0.2, at_least=False))
+            made.append(Row(TOPIC, what, median(seconds), "s", detail, at_most(0.2)))
     await connection.close()
     return made
 
@@ -158,7 +160,7 @@ async def _rounds_behind_signals(effort: Effort, server: Server) -> list[Row]:
                 async with durable:
                     comparison = await compare(effort, few, many, clock=server.processor_time)
             what = f"{name}: a round behind {MANY_SIGNALS:,} signals, against {FEW_SIGNALS}"
-            made.append(overhead(TOPIC, what, comparison, "many", "few", 1.2))
+            made.append(overhead(TOPIC, what, comparison, "many", "few", 1.0))
     return made
 
 

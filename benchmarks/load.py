@@ -39,6 +39,22 @@ TIMEOUT: Final = 5.0
 ATTEMPTS: Final = 3
 WAIT: Final = 0.001  # seconds, as for a quick query
 
+ASK_BASELINES: Final = {
+    "plain": (0.9, 0.7),
+    "timeouts": (0.5, 0.3),
+    "mailbox of 1,000": (1.1, 1.1),
+    "mailbox of 100": (0.8, 0.7),
+    "one middleware": (1.5, 2.0),
+    "pool of 4": (1.3, 1.6),
+    "the handler waits": (1.4, 1.9),
+}
+"""Multiples of a classic actor's time: if each task asks once, and if it asks again and again."""
+
+SAGA_BASELINES: Final = {
+    "one saga at a time": {"classic actors": 1.0, "effactor's actors": 2.5},
+    "1,000 sagas at once": {"classic actors": 1.5, "effactor's actors": 2.8},
+}
+
 
 class Timed(Direct):
     """A classic actor whose askers wait for a limited time."""
@@ -68,7 +84,6 @@ class Askers(NamedTuple):
     ours: Callable[[Any], Awaitable[Any]]
     theirs: Callable[[Any], Awaitable[Any]]
     classic: ClassicActor
-    target: float  # how many times as long ours may take
     message: object = Get(1)
 
 
@@ -76,27 +91,24 @@ async def askers(system: ActorSystem) -> dict[str, Askers]:
     """Start the actors of each feature."""
     state = AwaitedState()
 
-    async def pair(
-        classic: ClassicActor, target: float, actor: Any = Awaited, **how: Any
-    ) -> Askers:
+    async def pair(classic: ClassicActor, actor: Any = Awaited, **how: Any) -> Askers:
         ref = await system.spawn(actor, **how)
-        return Askers(ref.ask, classic.ask, classic, target)
+        return Askers(ref.ask, classic.ask, classic)
 
     timed = Timed(state.get)
     with_timeouts = Askers(
         partial((await system.spawn(Awaited)).ask, timeout=TIMEOUT),
         partial(timed.ask_within, timeout=TIMEOUT),
         timed,
-        0.7,
     )
     return {
-        "plain": await pair(classic_direct(), 0.85),
+        "plain": await pair(classic_direct()),
         "timeouts": with_timeouts,
-        "mailbox of 1,000": await pair(Bounded(state.get, 1000), 1.15, mailbox=MemoryMailbox(1000)),
-        "mailbox of 100": await pair(Bounded(state.get, 100), 1.15, mailbox=MemoryMailbox(100)),
-        "one middleware": await pair(layered(), 1.15, middlewares=[Layer()]),
-        "pool of 4": await pair(Pooled(state.get), 1.15, pool(Awaited, 4)),
-        "the handler waits": (await pair(Direct(state.pause), 1.3))._replace(message=Pause(1)),
+        "mailbox of 1,000": await pair(Bounded(state.get, 1000), mailbox=MemoryMailbox(1000)),
+        "mailbox of 100": await pair(Bounded(state.get, 100), mailbox=MemoryMailbox(100)),
+        "one middleware": await pair(layered(), middlewares=[Layer()]),
+        "pool of 4": await pair(Pooled(state.get), pool(Awaited, 4)),
+        "the handler waits": (await pair(Direct(state.pause)))._replace(message=Pause(1)),
     }
 
 
@@ -112,15 +124,15 @@ async def at_once(effort: Effort, system: ActorSystem) -> list[Row]:
     loads = {"1,000 tasks ask once": once, f"1,000 tasks ask {rounds} times": again_and_again}
     actors = await askers(system)
     made: list[Row] = []
-    for what, load in loads.items():
-        for feature, pair in actors.items():
+    for feature, pair in actors.items():
+        for (what, load), baseline in zip(loads.items(), ASK_BASELINES[feature], strict=True):
             measured = await compare(
                 effort,
                 Case("ours", rounds * ASKERS, partial(load, pair.ours, pair.message)),
                 Case("classic", rounds * ASKERS, partial(load, pair.theirs, pair.message)),
             )
             row = f"{what}, {feature}"
-            made.append(overhead(TOPIC, row, measured, "ours", "classic", pair.target))
+            made.append(overhead(TOPIC, row, measured, "ours", "classic", baseline))
     await stop_all(pair.classic for pair in actors.values())
     return made
 
@@ -200,8 +212,10 @@ async def sagas(effort: Effort, system: ActorSystem) -> list[Row]:
         cases = [Case(way, rounds * at_a_time, partial(load, run)) for way, run in ways.items()]
         measured = await compare(effort, *cases)
         made += [
-            overhead(TOPIC, f"{what}, against by hand with {way}", measured, "program", way, 1)
-            for way in ("classic actors", "effactor's actors")
+            overhead(
+                TOPIC, f"{what}, against by hand with {way}", measured, "program", way, baseline
+            )
+            for way, baseline in SAGA_BASELINES[what].items()
         ]
     await stop_all(others)
     return made

@@ -17,7 +17,7 @@ from typing import Final, NamedTuple
 
 from typing_extensions import override
 
-from benchmarks.measuring import Effort, Row
+from benchmarks.measuring import MEMORY_MARGIN, TIME_MARGIN, Effort, Row, at_most
 from effactor import Actor, ActorRef, Do, free_ask, free_sleep, free_tell, program
 from effactor.errors import AskFailed, AskTimeout
 from effactor.interpreters import Simulation, explore, replay
@@ -155,6 +155,8 @@ async def rows(effort: Effort) -> list[Row]:
             cost = await asyncio.wrap_future(process.submit(_cost_of_report, test, steps))
         what = f"a failure {test.__name__.replace('_', ' ')}"
         detail = f"{cost.steps:,} steps, found in order {cost.orders}"
-        found.append(Row(TOPIC, f"{what}: time", cost.seconds, "s", detail, 15, at_least=False))
-        found.append(Row(TOPIC, f"{what}: memory", cost.megabytes, "MB", "", 300, at_least=False))
+        target = at_most(12, TIME_MARGIN)
+        found.append(Row(TOPIC, f"{what}: time", cost.seconds, "s", detail, target))
+        target = at_most(110, MEMORY_MARGIN)
+        found.append(Row(TOPIC, f"{what}: memory", cost.megabytes, "MB", "", target))
     return found

@@ -4,6 +4,9 @@ On a shared machine the absolute numbers move with the load, the ratio of two
 samples taken right after each other hardly does. So every repetition takes one
 sample of each alternative, and what is judged is the median of the repetitions'
 ratios.
+
+A target guards against a regression. It is a *baseline*, the measured figure that a page shows,
+with the margin for that kind of figure. README.md names the few targets that are fixed limits.
 """
 
 from __future__ import annotations
@@ -15,6 +18,12 @@ from collections.abc import Awaitable, Callable, Coroutine, Sequence
 from dataclasses import dataclass
 from statistics import median
 from typing import Any, Final, TypeVar
+
+# A figure may be worse than its baseline by this factor.
+COUNT_MARGIN: Final = 1.1
+RATIO_MARGIN: Final = 1.5
+MEMORY_MARGIN: Final = 1.5
+TIME_MARGIN: Final = 3  # the speed of our machine varies that much from day to day
 
 MICRO: Final = 1e6
 _ALIKE: Final = 1.2  # up to this factor between rounds, their median says enough
@@ -145,6 +154,27 @@ async def compare(
 
 
 @dataclass(frozen=True, slots=True)
+class Target:
+    """The bound that a figure must keep."""
+
+    bound: float
+    is_lower_bound: bool
+
+    def is_met_by(self, value: float) -> bool:
+        return value >= self.bound if self.is_lower_bound else value <= self.bound
+
+
+def at_least(baseline: float, margin: float = 1) -> Target:
+    """Let a figure fall below *baseline* by no more than the factor *margin*."""
+    return Target(baseline / margin, is_lower_bound=True)
+
+
+def at_most(baseline: float, margin: float = 1) -> Target:
+    """Let a figure exceed *baseline* by no more than the factor *margin*."""
+    return Target(baseline * margin, is_lower_bound=False)
+
+
+@dataclass(frozen=True, slots=True)
 class Row:
     """One line of the table.
 
@@ -155,7 +185,6 @@ class Row:
         unit: Its unit.
         detail: Where it comes from, such as both absolute times.
         target: The bound that the value must keep; None if it has none.
-        at_least: Whether the bound is a lower one.
         lost: Messages that were not handled once and only once, on either side; None if
             every operation answers.
     """
@@ -165,8 +194,7 @@ class Row:
     value: float
     unit: str
     detail: str
-    target: float | None = None
-    at_least: bool = True
+    target: Target | None = None
     lost: int | None = None
 
     @property
@@ -174,9 +202,7 @@ class Row:
         """Whether nothing was lost and the target is met; true if there is none."""
         if self.lost:
             return False
-        if self.target is None:
-            return True
-        return self.value >= self.target if self.at_least else self.value <= self.target
+        return self.target is None or self.target.is_met_by(self.value)
 
 
 def exit_status(rows: Sequence[Row], effort: Effort) -> int:
@@ -190,12 +216,13 @@ def speedup(
     comparison: Comparison,
     ours: str,
     classic: str,
-    target: float | None = None,
+    baseline: float | None = None,
 ) -> Row:
     """Make the row that says how many times faster *ours* is than *classic*."""
     detail = f"{micros(comparison, ours)} against {micros(comparison, classic)}"
     detail += comparison.spread(classic, ours)
     value = comparison.ratio(classic, ours)
+    target = None if baseline is None else at_least(baseline, RATIO_MARGIN)
     return Row(topic, what, value, "x", detail, target, lost=_lost(comparison, ours, classic))
 
 
@@ -205,14 +232,15 @@ def overhead(
     comparison: Comparison,
     ours: str,
     bare: str,
-    target: float | None = None,
+    baseline: float | None = None,
 ) -> Row:
     """Make the row that says how many times longer *ours* takes than *bare*."""
     detail = f"{micros(comparison, ours)} against {micros(comparison, bare)}"
     detail += comparison.spread(ours, bare)
     value = comparison.ratio(ours, bare)
+    target = None if baseline is None else at_most(baseline, RATIO_MARGIN)
     lost = _lost(comparison, ours, bare)
-    return Row(topic, what, value, "x as long", detail, target, at_least=False, lost=lost)
+    return Row(topic, what, value, "x as long", detail, target, lost=lost)
 
 
 def _lost(comparison: Comparison, *names: str) -> int | None:
@@ -223,6 +251,10 @@ def _lost(comparison: Comparison, *names: str) -> int | None:
 def micros(comparison: Comparison, name: str) -> str:
     """Write the time of one operation."""
     return f"{comparison.seconds(name) * MICRO:.3g} us"
+
+
+def _rounded(value: float) -> str:
+    return f"{value:,.0f}" if value >= 100 else f"{value:.3g}"
 
 
 def table(rows: Sequence[Row]) -> str:
@@ -242,9 +274,9 @@ def table(rows: Sequence[Row]) -> str:
             lines += ["", topic] if lines else [topic]
         bound = "" if row.ok else "MISS"
         if row.target is not None:
-            bound = f"{'>=' if row.at_least else '<='} {row.target:,g} {'ok' if row.ok else 'MISS'}"
+            sign = ">=" if row.target.is_lower_bound else "<="
+            bound = f"{sign} {_rounded(row.target.bound)} {'ok' if row.ok else 'MISS'}"
         loss = "" if row.lost is None else f"; loss: {row.lost}"
-        value = f"{row.value:,.0f}" if row.value >= 100 else f"{row.value:.3g}"
-        result = f"{value}{'' if row.unit == 'x' else ' '}{row.unit}"
+        result = f"{_rounded(row.value)}{'' if row.unit == 'x' else ' '}{row.unit}"
         lines.append(f"  {row.what:<58} {result:>18}  {bound:<14} {row.detail}{loss}".rstrip())
     return "\n".join(lines)

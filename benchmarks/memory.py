@@ -20,7 +20,7 @@ from typing import Any
 
 from benchmarks.actors import Awaited, AwaitedState, Get
 from benchmarks.classic import Direct
-from benchmarks.measuring import Effort, Row
+from benchmarks.measuring import COUNT_MARGIN, Effort, Row, at_most
 from effactor import ActorSystem
 
 TOPIC = "memory"
@@ -110,8 +110,7 @@ async def rows(effort: Effort) -> list[Row]:
             found["ours", by],
             "bytes",
             f"against {found['classic', by]:,.0f} bytes; {count:,} actors",
-            475,
-            at_least=False,
+            at_most(450, COUNT_MARGIN),
         )
         for by in ("tracemalloc", "RSS")
     ]

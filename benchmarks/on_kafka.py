@@ -18,7 +18,15 @@ from typing import Any, Final, NamedTuple
 from uuid import uuid4
 
 from benchmarks.call_counts import Calls
-from benchmarks.measuring import Comparison, Effort, Row
+from benchmarks.measuring import (
+    COUNT_MARGIN,
+    RATIO_MARGIN,
+    Comparison,
+    Effort,
+    Row,
+    at_least,
+    at_most,
+)
 
 TOPIC = "kafka"
 
@@ -30,11 +38,11 @@ NEW_KEYS: Final = "add to a table, exactly once, with keys that never repeat"
 RECORDS: Final = "change a record in a table, exactly once"
 BATCHES: Final = "change records, with stream.batch only in effactor"
 TABLE_ROUNDS: Final = 7  # the figure of quixstreams varies by half between rounds
-TARGETS: Final = {
-    ("read", "faust"): 10,
-    ("read", "quixstreams"): 1,
-    ("table", "faust"): 9,
-    ("table", "quixstreams"): 1,
+BASELINES: Final = {
+    ("read", "faust"): 18,
+    ("read", "quixstreams"): 1.2,
+    ("table", "faust"): 14,
+    ("table", "quixstreams"): 0.8,
 }
 
 
@@ -44,12 +52,13 @@ class Backlog(NamedTuple):
     what: str
     events: int
     keys: int
+    baseline: float
 
 
 OTHER_VALUES: Final = {
-    "windows": Backlog("add to a tumbling window", 100_000, KEYS),
-    "numbers": Backlog("change a list of 1,000 numbers", 50_000, 100),
-    "dataclasses": Backlog("change a list of 1,000 dataclasses", 10_000, 100),
+    "windows": Backlog("add to a tumbling window", 100_000, KEYS, 1.2),
+    "numbers": Backlog("change a list of 1,000 numbers", 50_000, 100, 0.69),
+    "dataclasses": Backlog("change a list of 1,000 dataclasses", 10_000, 100, 0.12),
 }
 COUNTED_EVENTS: Final = 100_000
 TINY_EVENTS: Final = 100  # the fewest that have a warm-up
@@ -88,9 +97,7 @@ class Workers(NamedTuple):
             return json.loads(subprocess.check_output(command, cwd=folder, timeout=900))
 
 
-def compared(
-    work: str, runs: dict[str, list[Any]], sizes: dict[str, int], target: float | None
-) -> Row:
+def compared(work: str, runs: dict[str, list[Any]], sizes: dict[str, int], baseline: float) -> Row:
     _, other = runs
     times = Comparison({name: [it["seconds"] for it in runs[name]] for name in runs}, {})
     ours, theirs = (f"{1 / times.seconds(name):,.0f}" for name in runs)
@@ -99,6 +106,7 @@ def compared(
     detail = f"{ours} against {theirs} events a second; {min(ratios):.2f} to {max(ratios):.2f}x"
     lost = sum(abs(it["total"] - sizes[name]) for name in runs for it in runs[name])
     ratio = times.ratio(other, "effactor")
+    target = at_least(baseline, RATIO_MARGIN)
     return Row(TOPIC, what, ratio, "x", detail, target, lost=lost)
 
 
@@ -113,8 +121,8 @@ def records(workers: Workers, topic: str, events: int, rounds: int) -> list[Row]
         in_batches.append(workers.run("effactor", "batches", topic, events))
     sizes = {"effactor": events, "quixstreams": events}
     return [
-        compared(RECORDS, {"effactor": singly, "quixstreams": theirs}, sizes, 1),
-        compared(BATCHES, {"effactor": in_batches, "quixstreams": theirs}, sizes, 1.5),
+        compared(RECORDS, {"effactor": singly, "quixstreams": theirs}, sizes, 0.9),
+        compared(BATCHES, {"effactor": in_batches, "quixstreams": theirs}, sizes, 1.9),
     ]
 
 
@@ -129,7 +137,8 @@ def calls_for_a_record(workers: Workers, effort: Effort) -> Row:
         f"{sum(ours):.0f} against {sum(theirs):.0f}; "
         f"without built-ins {ours.of_python:.0f} against {theirs.of_python:.0f}"
     )
-    return Row(TOPIC, what, sum(ours) / sum(theirs), "x as many", detail, 1.1, at_least=False)
+    target = at_most(128 / 124, COUNT_MARGIN)
+    return Row(TOPIC, what, sum(ours) / sum(theirs), "x as many", detail, target)
 
 
 def other_values(workers: Workers, work: str, effort: Effort) -> Row:
@@ -140,7 +149,7 @@ def other_values(workers: Workers, work: str, effort: Effort) -> Row:
     for _ in range(max(1, effort.repetitions // 3)):
         for library, found in runs.items():
             found.append(workers.run(library, work, topic, events))
-    return compared(backlog.what, runs, dict.fromkeys(runs, events), None)
+    return compared(backlog.what, runs, dict.fromkeys(runs, events), backlog.baseline)
 
 
 async def rows(effort: Effort) -> list[Row]:
@@ -174,19 +183,19 @@ async def rows(effort: Effort) -> list[Row]:
     def against(work: str, other: str) -> Row:
         theirs = results[work, other]
         runs = {"effactor": results[work, "effactor"][: len(theirs)], other: theirs}
-        return compared(WHAT[work], runs, sizes, TARGETS.get((work, other)))
+        return compared(WHAT[work], runs, sizes, BASELINES[work, other])
 
     def growth(work: str) -> Row:
         used = [it["memory"] for it in results[work, "effactor"]]
         more = median(late - early for early, late in used) / 1e6
         detail = f"{median(early for early, _ in used) / 1e6:.0f} MB after {many // 12:,} events"
         what = f"memory after {many * 10 // 12:,} events: {WHAT[work]}"
-        return Row(TOPIC, what, more, "MB more", detail, 10, at_least=False)
+        return Row(TOPIC, what, more, "MB more", detail, at_most(10))
 
     others = "faust", "quixstreams"
     return [
         *(against(work, other) for work in WHAT for other in others),
         *of_values,
-        compared(NEW_KEYS, with_new_keys, dict.fromkeys(with_new_keys, few), None),
+        compared(NEW_KEYS, with_new_keys, dict.fromkeys(with_new_keys, few), 1.3),
         *map(growth, WHAT),
     ]

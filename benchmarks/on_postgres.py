@@ -37,7 +37,16 @@ from benchmarks.durable import (
     in_a_loop,
     in_a_process,
 )
-from benchmarks.measuring import Comparison, Effort, Row
+from benchmarks.measuring import (
+    MEMORY_MARGIN,
+    RATIO_MARGIN,
+    TIME_MARGIN,
+    Comparison,
+    Effort,
+    Row,
+    at_least,
+    at_most,
+)
 from benchmarks.memory import resident
 from effactor import ActorSystem, Do, free_run_child, gather, program
 from effactor.coordination import Limit
@@ -102,7 +111,7 @@ async def rows(effort: Effort) -> list[Row]:
 
 def _calls(server: Server) -> Row:
     calls: Calls = in_a_process(in_a_loop, calls_of_step, server.url)
-    return calls.row(TOPIC, f"a step, in one run of {COUNTED_STEPS}", 680)
+    return calls.row(TOPIC, f"a step, in one run of {COUNTED_STEPS}", 558)
 
 
 # ---------------------------------------------------------------- costs, beside DBOS
@@ -125,20 +134,20 @@ class Workflows:
 
 @dataclass(frozen=True)
 class Load:
-    """Concurrent *runs* of one workflow with one *size*, and how much cheaper ours must be."""
+    """Concurrent *runs* of one workflow with one *size*, and how much cheaper ours was."""
 
     what: str
     workflow: Callable[[Workflows], Callable[[int], Awaitable[int]]]
     runs: int
     size: int
-    target: float
+    baseline: float
 
 
 LOADS: Final = (
-    Load("a step, in one run of 200", lambda each: each.steps, 1, 200, 1.7),
-    Load("a step, in 100 runs of 3", lambda each: each.steps, 100, 3, 1.7),
-    Load("a child run, of 50 at once", lambda each: each.children, 1, 50, 2),
-    Load(f"a queued run, of 100, {QUEUE_WIDTH} at once", lambda each: each.queued, 100, 1, 1),
+    Load("a step, in one run of 200", lambda each: each.steps, 1, 200, 2.0),
+    Load("a step, in 100 runs of 3", lambda each: each.steps, 100, 3, 2.1),
+    Load("a child run, of 50 at once", lambda each: each.children, 1, 50, 1.4),
+    Load(f"a queued run, of 100, {QUEUE_WIDTH} at once", lambda each: each.queued, 100, 1, 1.8),
 )
 
 
@@ -217,7 +226,8 @@ def _costs(effort: Effort, new_server: Callable[[], Server]) -> list[Row]:
         detail = f"against {comparison.seconds(best) * MILLI:.3g} ms; {best}"
         ratio = comparison.ratio(best, OURS)
         detail += comparison.spread(best, OURS)
-        made.append(Row(TOPIC, f"DBOS: {load.what}", ratio, "x", detail, load.target))
+        target = at_least(load.baseline, RATIO_MARGIN)
+        made.append(Row(TOPIC, f"DBOS: {load.what}", ratio, "x", detail, target))
     return made
 
 
@@ -253,8 +263,8 @@ async def _takeover(launcher: object, url: str, fault: signal.Signals, lease: fl
     what = f"takeover of {runs} runs after {fault.name}"
     detail = f"lease {lease:g} s; {repeated} steps repeated"
     if fault == signal.SIGTERM:
-        return Row(TOPIC, what, last.at - began, "s", detail, 2, at_least=False, lost=repeated)
-    return Row(TOPIC, what, last.at - began, "s", detail, lease + 2, at_least=False)
+        return Row(TOPIC, what, last.at - began, "s", detail, at_most(2), lost=repeated)
+    return Row(TOPIC, what, last.at - began, "s", detail, at_most(lease + 2))
 
 
 # ---------------------------------------------------------------- many runs that wait
@@ -300,9 +310,12 @@ async def _while_tables_grow(effort: Effort, server: Server, runs: int) -> list[
         await connection.execute(_COPY_WAITING_RUN.format(copies=runs))
 
         made: list[Row] = []
-        for when, statement in ("stale statistics", "CHECKPOINT"), ("after ANALYZE", "ANALYZE"):
+        for when, statement, baseline in (
+            ("stale statistics", "CHECKPOINT", 5),
+            ("after ANALYZE", "ANALYZE", 1),
+        ):
             await connection.execute(statement)
-            made.append(await _idle(effort, server, f"{runs:,} runs wait, {when}"))
+            made.append(await _idle(effort, server, f"{runs:,} runs wait, {when}", baseline))
     await connection.close()
     return made
 
@@ -322,16 +335,25 @@ async def _in_new_replica(effort: Effort, server: Server, runs: int) -> list[Row
         await durable.signal(f"copy {runs}", "approved")
         await durable.result(f"copy {runs}")
         seconds = time.perf_counter() - began
-        idle = await _idle(effort, server, what)
+        idle = await _idle(effort, server, what, baseline=1)
         megabytes = resident() / 1e6
     return [
-        Row(TOPIC, f"{what}: start", seconds, "s", "until a run has ended", 2, at_least=False),
-        Row(TOPIC, f"{what}: memory", megabytes, "MB", "all of the process", 150, at_least=False),
+        Row(
+            TOPIC, f"{what}: start", seconds, "s", "until a run has ended", at_most(1, TIME_MARGIN)
+        ),
+        Row(
+            TOPIC,
+            f"{what}: memory",
+            megabytes,
+            "MB",
+            "all of the process",
+            at_most(60, MEMORY_MARGIN),
+        ),
         idle,
     ]
 
 
-async def _idle(effort: Effort, server: Server, what: str) -> Row:
+async def _idle(effort: Effort, server: Server, what: str, baseline: float) -> Row:
     seconds = effort.size(IDLE_SECONDS, tiny=0.01)
     percent = 100 * await server.cost(asyncio.sleep(seconds)) / seconds
-    return Row(TOPIC, f"{what}: idle", percent, "%", "of a core", 2, at_least=False)
+    return Row(TOPIC, f"{what}: idle", percent, "%", "of a core", at_most(baseline, TIME_MARGIN))

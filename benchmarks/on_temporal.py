@@ -18,7 +18,7 @@ from temporalio.client import Client
 from temporalio.worker import Worker
 
 from benchmarks.durable import MILLI, OURS, at_once, counting, timed
-from benchmarks.measuring import Effort, Row
+from benchmarks.measuring import RATIO_MARGIN, Effort, Row, at_most
 from effactor.durable import Durable
 from effactor.interpreters import ActorSystem
 
@@ -71,5 +71,6 @@ async def _rows(effort: Effort, client: Client) -> list[Row]:
             detail = f"{used[OURS]} against {used['plain']}; {1 / clock.seconds(OURS):.0f} steps/s"
             ratio = processor.ratio(OURS, "plain")
             detail += processor.spread(OURS, "plain")
-            made.append(Row(TOPIC, f"CPU a step: {what}", ratio, "x", detail, 2.0, at_least=False))
+            target = at_most(1.9, RATIO_MARGIN)
+            made.append(Row(TOPIC, f"CPU a step: {what}", ratio, "x", detail, target))
     return made

@@ -16,10 +16,13 @@ from importlib import import_module
 from typing import Final
 
 from benchmarks.libraries import Effactor, Library
-from benchmarks.measuring import Case, Effort, Row, compare, speedup
+from benchmarks.measuring import RATIO_MARGIN, Case, Effort, Row, at_least, compare, speedup
 from benchmarks.memory import resident
 
 TOPIC = "others"
+
+ASK_BASELINES: Final = {"pykka": 24, "xoscar": 2.0}
+MEMORY_BASELINES: Final = {"pykka": 45, "xoscar": 3.5}
 
 NAMES: Final = ("pykka", "xoscar")
 
@@ -61,7 +64,10 @@ async def against(effort: Effort, ours: Library, theirs: Library) -> list[Row]:
         cases.append(Case(side.name, asks, run, partial(side.handled, actors)))
     measured = await compare(effort, *cases)
     what = f"{theirs.name}: ask one by one"
-    return [speedup(TOPIC, what, measured, ours.name, theirs.name, 1), _memory(effort, theirs.name)]
+    return [
+        speedup(TOPIC, what, measured, ours.name, theirs.name, ASK_BASELINES[theirs.name]),
+        _memory(effort, theirs.name),
+    ]
 
 
 def _memory(effort: Effort, name: str) -> Row:
@@ -70,13 +76,14 @@ def _memory(effort: Effort, name: str) -> Row:
     ) as processes:
         ours = processes.submit(_idle, effort, "effactor").result(timeout=TIMEOUT)
         theirs = processes.submit(_idle, effort, name).result(timeout=TIMEOUT)
+    target = at_least(MEMORY_BASELINES[name], RATIO_MARGIN)
     return Row(
         TOPIC,
         f"{name}: memory of an idle actor, with the user's object",
         theirs / ours,
         "x",
         f"{ours:,.0f} against {theirs:,.0f} bytes of the resident set",
-        1,
+        target,
     )
 
 

@@ -26,7 +26,6 @@ from effactor.redis import RedisMailbox
 
 TOPIC = "processes"
 
-TARGET = 1.5
 CONCURRENCY = 32  # the most that a Redis mailbox uses
 
 
@@ -173,8 +172,8 @@ async def measure(
         Case("ask by hand", count, ask_by_hand),
     )
     return [
-        overhead(TOPIC, "a tell through a Redis mailbox", measured, "tell", "tell by hand", TARGET),
-        overhead(TOPIC, "an ask through a Redis mailbox", measured, "ask", "ask by hand", TARGET),
+        overhead(TOPIC, "a tell through a Redis mailbox", measured, "tell", "tell by hand", 0.8),
+        overhead(TOPIC, "an ask through a Redis mailbox", measured, "ask", "ask by hand", 0.8),
     ]
 
 

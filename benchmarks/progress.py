@@ -18,7 +18,7 @@ from statistics import median
 from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
 
 from benchmarks.durable import MILLI, OURS, in_a_loop
-from benchmarks.measuring import Comparison, Effort, Row, overhead
+from benchmarks.measuring import TIME_MARGIN, Comparison, Effort, Row, at_most, overhead
 from benchmarks.on_postgres import SETTINGS, support
 from effactor import ActorSystem, Do, free_call, program
 from effactor.durable import Durable
@@ -54,6 +54,12 @@ LOADS: Final = (
     Load("100 runs", 100, 1, 50),
     Load("300 readers", 1, 300, 50),
 )
+BASELINES: Final = {
+    "one run": {"writer": 0.58 / 2.2, "reader": 0.41 / 1.7},
+    "100 runs": {"writer": 0.09 / 0.65, "reader": 0.014 / 0.26},
+    "300 readers": {"writer": 0.62 / 1.9, "reader": 0.008 / 0.10},
+}
+"""Our milliseconds for an entry, over those of DBOS."""
 
 
 class Sample(NamedTuple):
@@ -153,13 +159,13 @@ async def rows(effort: Effort) -> list[Row]:
     for index, load in enumerate(loads):
         for side, measured in repetitions.items():
             delay = median(each["reader"][index].delay for each in measured) * MILLI
-            target = 60 if side == OURS and index == 0 else None
+            target = at_most(28, TIME_MARGIN) if side == OURS and index == 0 else None
             what = f"{side}: {load.what}, the median delay"
-            made.append(Row(TOPIC, what, delay, "ms", "", target, at_least=False))
-        for role in ("writer", "reader"):
+            made.append(Row(TOPIC, what, delay, "ms", "", target))
+        for role, baseline in BASELINES[load.what].items():
             costs = {
                 side: [each[role][index].cost for each in repetitions[side]] for side in modules
             }
             what = f"DBOS: {load.what}, an entry for the {role}"
-            made.append(overhead(TOPIC, what, Comparison(costs, {}), OURS, "DBOS", 0.5))
+            made.append(overhead(TOPIC, what, Comparison(costs, {}), OURS, "DBOS", baseline))
     return made

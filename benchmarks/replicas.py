@@ -27,7 +27,7 @@ from uuid import uuid4
 from typing_extensions import override
 
 from benchmarks.durable import MILLI, in_a_loop, in_a_process
-from benchmarks.measuring import Effort, Row
+from benchmarks.measuring import COUNT_MARGIN, Effort, Row, Target, at_most
 from benchmarks.memory import resident
 from benchmarks.on_postgres import SETTINGS, Server, support
 from effactor import Actor, ActorSystem, virtual
@@ -155,12 +155,16 @@ class Load(NamedTuple):
     replicas: int
     askers: int
     asks: int
-    most_statements: int | None = None
+    statements: Target | None = None
 
 
 LOADS: Final = (
-    Load("a lone write", "write", replicas=1, askers=1, asks=500, most_statements=3),
-    Load("a lone read", "read", replicas=1, askers=1, asks=500, most_statements=3),
+    Load(
+        "a lone write", "write", replicas=1, askers=1, asks=500, statements=at_most(2, COUNT_MARGIN)
+    ),
+    Load(
+        "a lone read", "read", replicas=1, askers=1, asks=500, statements=at_most(2, COUNT_MARGIN)
+    ),
     Load("a hot key, 30 writers on 3 replicas", "write", replicas=3, askers=10, asks=40),
     Load("a hot key, 3 writers on 3 replicas", "write", replicas=3, askers=1, asks=200),
 )
@@ -242,7 +246,7 @@ def load_rows(effort: Effort, store: Store, load: Load) -> list[Row]:
         statements = median(each.statements for each in rounds) / messages
         made += [
             Row(TOPIC, f"{what}, with the server", total * MILLI, "ms", "of CPU"),
-            Row(TOPIC, what, statements, "statements", "", load.most_statements, at_least=False),
+            Row(TOPIC, what, statements, "statements", "", load.statements),
         ]
     return made
 
@@ -275,7 +279,7 @@ async def takeover_row(store: Store) -> Row:
         await system.ask(TALLY, "write", timeout=_LONGEST_WAIT)
         seconds = time.perf_counter() - began
     what = f"{store.name}: a busy actor answers after kill -9"
-    return Row(TOPIC, what, seconds, "s", "", store.longest_takeover, at_least=False)
+    return Row(TOPIC, what, seconds, "s", "", at_most(store.longest_takeover))
 
 
 # ---------------------------------------------------------------- timers that are not due
@@ -332,6 +336,6 @@ async def timer_rows(effort: Effort, store: Store) -> list[Row]:
     detail = f"of a core, with any server; to {without.percent_of_core:.2g} %"
     megabytes = beside.megabytes - without.megabytes
     return [
-        Row(TOPIC, what, percent, "%", detail, 1, at_least=False),
-        Row(TOPIC, what, megabytes, "MB", f"to {without.megabytes:.0f} MB", 10, at_least=False),
+        Row(TOPIC, what, percent, "%", detail, at_most(1)),
+        Row(TOPIC, what, megabytes, "MB", f"to {without.megabytes:.0f} MB", at_most(10)),
     ]

@@ -2,7 +2,7 @@
 
 The runs are copies of those of `tests/support/sample_runs.py`: 70 % have succeeded, 20 % wait,
 7 % have failed, 2 % retry and 1 % are stuck. Processor time is that of the page, its client and the
-server together. `--quick` does not change the number of runs, because the aim names it.
+server together. `--quick` does not change the number of runs, because the figures depend on it.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from tempfile import TemporaryDirectory
 from typing import Final
 from unittest.mock import patch
 
-from benchmarks.measuring import Effort, Row
+from benchmarks.measuring import TIME_MARGIN, Effort, Row, at_most
 from benchmarks.on_postgres import Server, support
 from effactor import ActorSystem, Do, free_call, program
 from effactor.durable import Durable
@@ -28,7 +28,7 @@ from effactor_interpreters.storage import postgres
 TOPIC = "run_pages"
 
 RUNS: Final = 100_000
-AIM: Final = 100  # milliseconds
+BASELINES: Final = {"SQLite": 80, "Postgres": 180}  # milliseconds
 EXAMPLES: Final = Path(__file__).parents[1] / "docs" / "examples"
 VIEWS: Final = {
     "runs": "./",
@@ -107,4 +107,5 @@ async def _slowest_view(
                 milliseconds[view] = 1000 * median(samples)
     detail = ", ".join(f"{view} {value:.0f}" for view, value in milliseconds.items())
     what = f"the slowest view of {RUNS:,} runs, on {name}"
-    return Row(TOPIC, what, max(milliseconds.values()), "ms", detail, AIM, at_least=False)
+    target = at_most(BASELINES[name], TIME_MARGIN)
+    return Row(TOPIC, what, max(milliseconds.values()), "ms", detail, target)

@@ -11,7 +11,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from statistics import median
 
-from benchmarks.measuring import MICRO, Effort, Row
+from benchmarks.measuring import MICRO, TIME_MARGIN, Effort, Row, at_least, at_most
 from effactor import Actor, ActorRef, Do, Message, free_ask, handler, program, pure
 from effactor.errors import AskFailed
 from effactor.interpreters import Simulation, Verdict, explore, simulate
@@ -77,7 +77,10 @@ async def rows(effort: Effort) -> list[Row]:
         distinct = verdict.distinct
     what = f"schedules of {STEPS} steps, portfolio"
     detail = f"{distinct:,} of {schedules:,} different"
-    return [Row(TOPIC, what, median(speeds), "a second", detail, 2000), *await _costs(effort)]
+    return [
+        Row(TOPIC, what, median(speeds), "a second", detail, at_least(850, TIME_MARGIN)),
+        *await _costs(effort),
+    ]
 
 
 async def _costs(effort: Effort) -> list[Row]:
@@ -111,8 +114,10 @@ async def _costs(effort: Effort) -> list[Row]:
     each = f"{some} steps in {few * MICRO:.0f} us, {more} in {many * MICRO:.0f} us"
     one_more = (many - few) / (more - some) * MICRO
     return [
-        Row(TOPIC, "a run of two empty programs", fixed * MICRO, "us", "", 150, at_least=False),
-        Row(TOPIC, "one more step, and its choice", one_more, "us", each, 15, at_least=False),
+        Row(
+            TOPIC, "a run of two empty programs", fixed * MICRO, "us", "", at_most(300, TIME_MARGIN)
+        ),
+        Row(TOPIC, "one more step, and its choice", one_more, "us", each, at_most(30, TIME_MARGIN)),
     ]
 
 

@@ -15,7 +15,7 @@ from tempfile import TemporaryDirectory
 from time import process_time
 from typing import Any
 
-from benchmarks.measuring import Effort, Row
+from benchmarks.measuring import TIME_MARGIN, Effort, Row, at_most
 from effactor import program
 
 TOPIC = "starting"
@@ -38,9 +38,18 @@ async def rows(effort: Effort) -> list[Row]:
     detail = f"{ours:.0f} ms against {bare:.0f} ms"
     defined = median(_definition() for _ in range(10 * effort.repetitions))
     return [
-        Row(TOPIC, what, more, "ms", detail, 60, at_least=False),
-        Row(TOPIC, "effactor --help", printed, "ms", "all of the process", 250, at_least=False),
-        Row(TOPIC, "@program on 50 lines", defined, "ms", "with its check", 2, at_least=False),
+        Row(TOPIC, what, more, "ms", detail, at_most(46, TIME_MARGIN)),
+        Row(
+            TOPIC, "effactor --help", printed, "ms", "all of the process", at_most(130, TIME_MARGIN)
+        ),
+        Row(
+            TOPIC,
+            "@program on 50 lines",
+            defined,
+            "ms",
+            "with its check",
+            at_most(1.6, TIME_MARGIN),
+        ),
     ]
 
 

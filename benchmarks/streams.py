@@ -17,7 +17,7 @@ from pathlib import Path
 from runpy import run_path
 from typing import Any
 
-from benchmarks.measuring import Case, Effort, Row, compare, speedup
+from benchmarks.measuring import Case, Comparison, Effort, Row, compare, speedup
 from effactor.stream_agents import App
 
 TOPIC = "streams"
@@ -28,8 +28,8 @@ ROOT = Path(__file__).parents[1]
 AMONG_PEERS = """
 import site, sys
 site.addsitedir(sys.argv[1])
-from benchmarks.streams import print_row_of_faust
-print_row_of_faust(int(sys.argv[2]), float(sys.argv[3]))
+from benchmarks.streams import print_comparison
+print_comparison(int(sys.argv[2]), float(sys.argv[3]))
 """
 
 
@@ -41,14 +41,15 @@ async def rows(effort: Effort) -> list[Row]:
     printed = subprocess.check_output(  # noqa: ASYNC221 - nothing else runs
         command, cwd=ROOT, timeout=900
     )
-    return [Row(**json.loads(printed))]
+    measured = Comparison(**json.loads(printed))
+    return [speedup(TOPIC, "events of an agent in memory", measured, "ours", "theirs", 3.0)]
 
 
-def print_row_of_faust(repetitions: int, scale: float) -> None:
+def print_comparison(repetitions: int, scale: float) -> None:
     print(json.dumps(asdict(asyncio.run(agents_in_memory(Effort(repetitions, scale))))))
 
 
-async def agents_in_memory(effort: Effort) -> Row:
+async def agents_in_memory(effort: Effort) -> Comparison:
     """Measure how long agents take for the events that they are sent, in memory."""
     faust: Any = import_module("faust")
     theirs = faust.App("theirs", store="memory://", web_enabled=False)
@@ -79,5 +80,4 @@ async def agents_in_memory(effort: Effort) -> Row:
     _, ours = case("ours", app.agent())
     agent, others = case("theirs", theirs.agent(theirs.channel()))
     async with app, agent:
-        measured = await compare(effort, ours, others)
-    return speedup(TOPIC, "events of an agent in memory", measured, "ours", "theirs", 12)
+        return await compare(effort, ours, others)

@@ -20,7 +20,7 @@ from uuid import uuid4
 
 import psutil  # type: ignore[import-untyped]
 
-from benchmarks.measuring import Effort, Row
+from benchmarks.measuring import MEMORY_MARGIN, TIME_MARGIN, Effort, Row, at_most
 from benchmarks.on_kafka import filled
 from benchmarks.table_workers import Counting, Order, Usage, counting
 from effactor.brokers import KafkaBroker
@@ -98,8 +98,18 @@ async def large_table(server: str, effort: Effort) -> list[Row]:
     what = f"each of {WORKERS} workers with a table of {keys:,} keys"
     peak_detail = f"{peak:.0f} MB at its peak"
     return [
-        Row(TOPIC, f"memory of {what}", memory, "MB", peak_detail, 90, at_least=False, lost=lost),
-        Row(TOPIC, f"start of {what}", seconds, "s", "of processor time", 2, at_least=False),
+        Row(
+            TOPIC,
+            f"memory of {what}",
+            memory,
+            "MB",
+            peak_detail,
+            at_most(75, MEMORY_MARGIN),
+            lost=lost,
+        ),
+        Row(
+            TOPIC, f"start of {what}", seconds, "s", "of processor time", at_most(1.9, TIME_MARGIN)
+        ),
         *of_one_key,
     ]
 
@@ -144,4 +154,4 @@ def join(server: str, effort: Effort) -> Row:
     more = (used["late"] - used["early"]) / 1e6
     what = f"memory after {events:,} events of a durable join"
     detail = f"{used['early'] / 1e6:.0f} MB after {events // 10:,} events"
-    return Row(TOPIC, what, more, "MB more", detail, 10, at_least=False, lost=used["lost"])
+    return Row(TOPIC, what, more, "MB more", detail, at_most(10), lost=used["lost"])

@@ -58,13 +58,13 @@ async def rows(effort: Effort) -> list[Row]:
     for burst, how in ((1, "one at a time"), (1000, "in bursts")):
         measured = await hops(effort, burst)
         # An actor costs more than a queue does, above all in bursts, where a hop costs little.
-        for name, what, targets in (
-            ("one", "publish to one actor", (2, 3)),
-            ("ten", "publish to 10 actors, for each", (1, 1)),
-            ("group", "publish to a consumer group", (4, 7)),
+        for name, what, baselines in (
+            ("one", "publish to one actor", (1.9, 3.8)),
+            ("ten", "publish to 10 actors, for each", (0.4, 0.9)),
+            ("group", "publish to a consumer group", (4.7, 8.5)),
         ):
-            target = targets[burst > 1]
-            made.append(overhead(TOPIC, f"{what}, {how}", measured, name, "hop", target))
+            baseline = baselines[burst > 1]
+            made.append(overhead(TOPIC, f"{what}, {how}", measured, name, "hop", baseline))
     return made
 
 

@@ -20,7 +20,15 @@ from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker, create_asyn
 from sqlalchemy.orm import Session, sessionmaker
 
 from benchmarks.durable import MILLI, OURS, at_once, in_a_loop, in_a_process
-from benchmarks.measuring import Comparison, Effort, Row
+from benchmarks.measuring import (
+    RATIO_MARGIN,
+    TIME_MARGIN,
+    Comparison,
+    Effort,
+    Row,
+    at_least,
+    at_most,
+)
 from benchmarks.on_postgres import SETTINGS, Server, support
 from effactor import ActorSystem, Do, Program, program
 from effactor.durable import Durable
@@ -32,9 +40,7 @@ TOPIC = "transactions"
 
 DBOS: Final = "DBOS"
 STEPS: Final = 200
-TARGET: Final = 2
 SWEPT_STEPS: Final = 5
-SWEEP_SECONDS: Final = 30
 
 _ADD: Final = text("UPDATE account SET cents = cents + 1 RETURNING cents")
 
@@ -123,7 +129,7 @@ def _sweep(server: Server, kind: str, length: int) -> Row:
         raise AssertionError(str(verdict))
     what = f"crash_sweep of {length} of them, with {kind}"
     detail = f"of CPU, for {verdict.runs} runs; {time.perf_counter() - began:.3g} s by the clock"
-    return Row(TOPIC, what, seconds, "s", detail, SWEEP_SECONDS, at_least=False)
+    return Row(TOPIC, what, seconds, "s", detail, at_most(7, TIME_MARGIN))
 
 
 async def rows(effort: Effort) -> list[Row]:
@@ -144,5 +150,6 @@ async def rows(effort: Effort) -> list[Row]:
     made = [Row(TOPIC, what, comparison.seconds(OURS) * MILLI, "ms", "of CPU")]
     detail = f"against {comparison.seconds(DBOS) * MILLI:.3g} ms"
     detail += comparison.spread(DBOS, OURS)
-    made.append(Row(TOPIC, f"DBOS: {what}", comparison.ratio(DBOS, OURS), "x", detail, TARGET))
+    target = at_least(1.5, RATIO_MARGIN)
+    made.append(Row(TOPIC, f"DBOS: {what}", comparison.ratio(DBOS, OURS), "x", detail, target))
     return [*made, *sweeps]

@@ -15,7 +15,7 @@ from benchmarks.databases import TOPIC, searching, with_frontrun
 from benchmarks.databases.deployment import Deployment, deployed
 from benchmarks.databases.scenarios import SCENARIOS, Scenario
 from benchmarks.durable import MILLI, in_a_process
-from benchmarks.measuring import Effort, Row
+from benchmarks.measuring import RATIO_MARGIN, Effort, Row, at_least, at_most
 from benchmarks.on_postgres import support
 
 PARTS: Final = ("bugs", "fixes", "costs", "frontrun")
@@ -24,8 +24,8 @@ RUNS_TO_FIND: Final = 200
 RUNS_TO_PASS: Final = 300
 RUNS_IN_A_SAMPLE: Final = 25
 SAMPLES: Final = 5
-MAX_COST: Final = 3
-"""How many times the processor time of a plain run a simulated one may take."""
+BASELINE_COST: Final = 2.7
+"""The processor time of a simulated run over that of a plain run, in the costliest scenario."""
 
 
 def measure(
@@ -62,7 +62,7 @@ def _bug_rows(effort: Effort, scenario: Scenario, deployment: Deployment) -> Ite
     seconds = median(finding.search_seconds for finding in findings)
     detail = f"by seed: {', '.join(map(str, runs))}; {seconds:.2g} s of CPU"
     what = f"{scenario.name}: found and replayed"
-    yield Row(TOPIC, what, max(runs), "runs", detail, RUNS_TO_FIND, at_least=False)
+    yield Row(TOPIC, what, max(runs), "runs", detail, at_most(RUNS_TO_FIND))
     reduction = median(finding.reduction_seconds for finding in findings)
     yield Row(TOPIC, f"{scenario.name}: shrunk and explained", reduction, "s", "of CPU")
 
@@ -72,8 +72,9 @@ def _fix_row(effort: Effort, scenario: Scenario, deployment: Deployment) -> Row:
     verdict = searching.explore_fixed(scenario, deployment, runs)
     what = f"{scenario.name}: the fixed service passes"
     if verdict.failure is not None:
-        return Row(TOPIC, what, verdict.runs - 1, "runs", repr(verdict.failure.error), runs)
-    return Row(TOPIC, what, verdict.runs, "runs", f"{verdict.distinct} schedules", runs)
+        target = at_least(runs)
+        return Row(TOPIC, what, verdict.runs - 1, "runs", repr(verdict.failure.error), target)
+    return Row(TOPIC, what, verdict.runs, "runs", f"{verdict.distinct} schedules", at_least(runs))
 
 
 def _cost_row(effort: Effort, scenario: Scenario, deployment: Deployment) -> Row:
@@ -85,7 +86,7 @@ def _cost_row(effort: Effort, scenario: Scenario, deployment: Deployment) -> Row
     ratio = costs.ratio(searching.SIMULATED, searching.PLAIN)
     what = f"{scenario.name}: a run"
     detail += costs.spread(searching.SIMULATED, searching.PLAIN)
-    return Row(TOPIC, what, ratio, "x as long", detail, MAX_COST, at_least=False)
+    return Row(TOPIC, what, ratio, "x as long", detail, at_most(BASELINE_COST, RATIO_MARGIN))
 
 
 def _frontrun_rows(

@@ -11,7 +11,7 @@ from benchmarks import actorbugs
 from benchmarks.actorbugs import Bug, Scenario
 from benchmarks.heartbeats.catalogue import BESIDE_HEARTBEATS, MODELS
 from benchmarks.heartbeats.small_tests import SMALL_TESTS
-from benchmarks.measuring import Effort, Row
+from benchmarks.measuring import COUNT_MARGIN, Effort, Row, Target, at_least, at_most
 from effactor.interpreters import explore
 from effactor_interpreters.simulation.choices.conditions import Conditions
 from effactor_interpreters.simulation.exploration.explore import AUDITED_SHARE
@@ -68,7 +68,7 @@ def search_each(bugs: Sequence[Bug], orders: int, seeds: Sequence[int]) -> list[
     return outcomes
 
 
-def found_row(what: str, outcomes: Sequence[Outcome], target: float | None = None) -> Row:
+def found_row(what: str, outcomes: Sequence[Outcome], target: Target | None = None) -> Row:
     """Make the row with the percentage of the searches that have found a failure."""
     found = sum(each.is_found for each in outcomes)
     detail = f"{found} of {len(outcomes)} searches, {sum(each.runs for each in outcomes):,} runs"
@@ -78,7 +78,7 @@ def found_row(what: str, outcomes: Sequence[Outcome], target: float | None = Non
 def _twins_row(outcomes: Sequence[Outcome]) -> Row:
     failed = sum(each.is_found for each in outcomes)
     detail = f"of {len(outcomes)} searches"
-    return Row(TOPIC, "fixed twins that fail", failed, "", detail, 0, at_least=False)
+    return Row(TOPIC, "fixed twins that fail", failed, "", detail, at_most(0))
 
 
 def _actorbugs_rows(outcomes: Sequence[Outcome]) -> list[Row]:
@@ -87,8 +87,15 @@ def _actorbugs_rows(outcomes: Sequence[Outcome]) -> list[Row]:
     runs = sum(each.runs for each in outcomes)
     detail = f"{runs:,} against {_EARLIER_RUNS:,}"
     return [
-        Row(TOPIC, "actorbugs: searches that succeed", found, "", f"of {len(outcomes)}", 244),
-        Row(TOPIC, "actorbugs: runs", runs / _EARLIER_RUNS, "x", detail, 1.25, at_least=False),
+        Row(
+            TOPIC,
+            "actorbugs: searches that succeed",
+            found,
+            "",
+            f"of {len(outcomes)}",
+            at_least(244),
+        ),
+        Row(TOPIC, "actorbugs: runs", runs / _EARLIER_RUNS, "x", detail, at_most(1.25)),
     ]
 
 
@@ -98,7 +105,7 @@ def _small_test_row(test: Scenario, limit: int) -> Row:
         raise AssertionError(str(verdict))
     what = f"{test.__name__}: runs for each order"
     detail = f"{verdict.runs:,} runs of {verdict.distinct} orders"
-    return Row(TOPIC, what, verdict.runs / verdict.distinct, "", detail, 1.5, at_least=False)
+    return Row(TOPIC, what, verdict.runs / verdict.distinct, "", detail, at_most(1.5))
 
 
 async def rows(effort: Effort) -> list[Row]:
@@ -107,8 +114,16 @@ async def rows(effort: Effort) -> list[Row]:
         return search_each(effort.size(bugs, tiny=bugs[:1]), orders, SEEDS)
 
     return [
-        found_row(f"models: bugs found in {ORDERS} orders", searched(MODELS), 75),
-        found_row("known bugs found beside heartbeats", searched(BESIDE_HEARTBEATS), 90),
+        found_row(
+            f"models: bugs found in {ORDERS} orders",
+            searched(MODELS),
+            at_least(100 * 29 / 30, COUNT_MARGIN),
+        ),
+        found_row(
+            "known bugs found beside heartbeats",
+            searched(BESIDE_HEARTBEATS),
+            at_least(100, COUNT_MARGIN),
+        ),
         _twins_row(searched([twin_of(bug) for bug in (*MODELS, *BESIDE_HEARTBEATS)])),
         *_actorbugs_rows(searched(actorbugs.BUGS)),
         *(_small_test_row(test, effort.size(2000, tiny=2)) for test in SMALL_TESTS),

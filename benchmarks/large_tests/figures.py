@@ -13,7 +13,7 @@ from typing import Final, NamedTuple
 from benchmarks.large_tests.planted import RACES, PlantedTest, plant
 from benchmarks.large_tests.styles import STYLES, Scenario
 from benchmarks.large_tests.timed import TIMED_RACES, TIMED_STYLES, TimedRace
-from benchmarks.measuring import Effort, Row
+from benchmarks.measuring import Effort, Row, at_least, at_most
 from effactor.interpreters import SimulationFailure, explore
 
 TOPIC: Final = "large tests"
@@ -96,12 +96,13 @@ def _found_row(what: str, outcomes: Sequence[Outcome], aim: int | None) -> Row:
     detail = f"{len(orders)} of {len(outcomes)}"
     if orders:
         detail += f", after {median(orders):.0f} orders in the median"
-    return Row(TOPIC, what, 100 * len(orders) / max(1, len(outcomes)), "%", detail, aim)
+    target = None if aim is None else at_least(aim)
+    return Row(TOPIC, what, 100 * len(orders) / max(1, len(outcomes)), "%", detail, target)
 
 
 def _reports_row(what: str, good: int, outcomes: Sequence[Outcome], aim: int) -> Row:
     found = sum(each.orders is not None for each in outcomes)
-    return Row(TOPIC, what, 100 * good / max(1, found), "%", f"{good} of {found}", aim)
+    return Row(TOPIC, what, 100 * good / max(1, found), "%", f"{good} of {found}", at_least(aim))
 
 
 def _rows_of_truth(label: str, outcomes: Sequence[Outcome]) -> Iterator[Row]:
@@ -110,7 +111,7 @@ def _rows_of_truth(label: str, outcomes: Sequence[Outcome]) -> Iterator[Row]:
     yield _reports_row(f"{label}: reports that name only culprits", right, outcomes, 95)
     failed = sum(each.has_twin_failed for each in outcomes)
     detail = f"of {len(outcomes)}, in {_ORDERS_OF_TWIN} orders each"
-    yield Row(TOPIC, f"{label}: fixed twins that fail", failed, "", detail, 0, at_least=False)
+    yield Row(TOPIC, f"{label}: fixed twins that fail", failed, "", detail, at_most(0))
 
 
 def style_rows(effort: Effort, style: str, seeds: Sequence[int]) -> Iterator[Row]:

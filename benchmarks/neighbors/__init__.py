@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from benchmarks.measuring import MICRO, Effort, Row
+from benchmarks.measuring import MICRO, Effort, Row, at_most
 from benchmarks.neighbors import actors, mailboxes, programs, topics
 from benchmarks.neighbors.scenes import LIMIT, Cost, measure
 
@@ -21,4 +21,4 @@ def _row(cost: Cost) -> Row:
     detail = f"{cost.with_many * MICRO:.3g} us against {cost.with_few * MICRO:.3g} us"
     if operation.reason:
         return Row(TOPIC, what, cost.ratio, "x as long", f"{detail}; {operation.reason}")
-    return Row(TOPIC, what, cost.ratio, "x as long", detail, LIMIT, at_least=False)
+    return Row(TOPIC, what, cost.ratio, "x as long", detail, at_most(LIMIT))

@@ -16,7 +16,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final, NamedTuple
 
-from benchmarks.measuring import Effort, Row
+from benchmarks.measuring import Effort, Row, at_least
 from benchmarks.on_postgres import support
 
 TOPIC = "races"
@@ -25,12 +25,12 @@ HERE: Final = Path(__file__).parent
 PYTHON: Final = HERE.parents[1] / ".venv/share/prefect/bin/python"
 SEEDS: Final = 3
 
-BUGS: Final = {
-    "a label is lost": r"data +PATCH \S+/labels with .*\s+flow_run\.labels",
-    "two queues get one priority": r"data +POST \S+/queues with .*\s+work_queue\.priority",
-    "a slot is counted as denied": r"data .*\s+concurrency_limit_v2\.denied_slots",
-    "a 500": r"error +POST /concurrency_limits/ twice",
-}
+BUGS: Final = (
+    r"data +PATCH \S+/labels with .*\s+flow_run\.labels",
+    r"data +POST \S+/queues with .*\s+work_queue\.priority",
+    r"data .*\s+concurrency_limit_v2\.denied_slots",
+    r"error +POST /concurrency_limits/ twice",
+)
 """A pattern for the row of each bug in the table of `--races`. A long row has two lines."""
 
 
@@ -74,9 +74,11 @@ async def rows(effort: Effort) -> list[Row]:
             if not heading:
                 raise AssertionError(f"no races were searched:\n{output}")
             print(table, file=sys.stderr)
-            missed = [bug for bug, line in BUGS.items() if not re.search(line, table)]
-            detail = f"missed: {', '.join(missed)}" if missed else ", ".join(BUGS)
+            missed = [pattern for pattern in BUGS if not re.search(pattern, table)]
+            detail = f"missed: {', '.join(missed)}" if missed else ""
             what = f"Prefect, seed {seed}"
-            made.append(Row(TOPIC, what, len(BUGS) - len(missed), "bugs", detail, len(BUGS)))
+            made.append(
+                Row(TOPIC, what, len(BUGS) - len(missed), "bugs", detail, at_least(len(BUGS)))
+            )
             made.append(Row(TOPIC, what, seconds - plain, "s", "of CPU"))
     return made

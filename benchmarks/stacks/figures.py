@@ -14,7 +14,7 @@ from tempfile import TemporaryDirectory
 from typing import Final
 
 from benchmarks.durable import in_a_process
-from benchmarks.measuring import Effort, Row
+from benchmarks.measuring import Effort, Row, at_least, at_most
 from benchmarks.on_postgres import support
 from benchmarks.stacks import TOPIC, searching, with_effactor
 from benchmarks.stacks.catalogue import STACKS, Outcome, Stack
@@ -64,9 +64,9 @@ def _stack_rows(
     served = outcomes[Outcome.FOUND] + outcomes[Outcome.NO_OVERLAP]
     detail = "; ".join(f"{count}: {outcome.value}" for outcome, count in outcomes.items())
     what = "found, or said to have no overlap"
-    yield Row(TOPIC, what, served, "stacks", detail, len(stacks) - MAX_REFUSED)
+    yield Row(TOPIC, what, served, "stacks", detail, at_least(len(stacks) - MAX_REFUSED))
     wrong = outcomes[Outcome.WRONG]
-    yield Row(TOPIC, "neither that nor refused", wrong, "stacks", "", 0, at_least=False)
+    yield Row(TOPIC, "neither that nor refused", wrong, "stacks", "", at_most(0))
 
 
 def _rows_beside_frontrun(effort: Effort, url: str) -> Iterator[Row]:

@@ -25,7 +25,7 @@ def _topics(names: str) -> list[str]:
 COMMANDS: Final = {
     "live": [
         *_topics("service asks tells production memory load programs combinators"),
-        *_topics("others engine starting neighbors"),
+        *_topics("calls others engine starting neighbors"),
         "benchmarks.neighbors --tiny --only spawn",
     ],
     "simulation": [

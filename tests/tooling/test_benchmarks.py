@@ -8,6 +8,7 @@ from tiny_benchmarks import COMMANDS, ROOT
 
 from benchmarks import __main__ as runner
 from benchmarks.catalogue import MODULES
+from benchmarks.measuring import FULL, Comparison, exit_status, overhead, speedup
 
 ALL_COMMANDS = [command for commands in COMMANDS.values() for command in commands]
 
@@ -53,3 +54,14 @@ def test_a_topic_that_fails_is_named_and_the_next_one_still_runs(
     assert lines[0] == "broken FAILED"
     assert any(line.startswith("  programs took ") for line in lines)
     assert lines[-1] == "failed: broken"
+
+
+@pytest.mark.parametrize(("seconds", "status"), [(1.0, 0), (4.0, 0), (5.9, 0), (6.1, 1)])
+def test_a_known_loss_passes_the_check_until_it_outgrows_its_margin(
+    seconds: float, status: int
+) -> None:
+    measured = Comparison({"ours": [seconds], "theirs": [1.0]}, {})
+    as_time = overhead("topic", "row", measured, "ours", "theirs", baseline=4)
+    as_speed = speedup("topic", "row", measured, "ours", "theirs", baseline=1 / 4)
+    assert exit_status([as_time], FULL) == status
+    assert exit_status([as_speed], FULL) == status
