@@ -67,7 +67,7 @@ myst_heading_anchors = 3
 # GitHub draws ```mermaid fences; Sphinx does too.
 myst_fence_as_directive = ["mermaid"]
 
-# The notebooks are stored without outputs. The build runs them, which is also their test.
+# The stored outputs have no diagrams. So the build runs the notebooks, which is also their test.
 nb_execution_mode = "force"
 nb_execution_in_temp = True
 nb_execution_raise_on_error = True
