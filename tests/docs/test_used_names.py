@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import importlib
 import inspect
+import json
 import pkgutil
 import re
 from pathlib import Path
@@ -31,8 +32,9 @@ _CODE: Final = re.compile(r"(`+)(.+?)\1", re.DOTALL)  # a block, or a span in a 
 
 @pytest.fixture(scope="module")
 def used_words() -> set[str]:
-    examples = [*ROOT.glob("docs/examples/**/*.py"), *ROOT.glob("notebooks/*.ipynb")]
-    code = [example.read_text("utf-8") for example in examples]
+    code = [example.read_text("utf-8") for example in ROOT.glob("docs/examples/**/*.py")]
+    for notebook in ROOT.glob("notebooks/*.ipynb"):  # a name in an output is not a use
+        code += ["".join(cell["source"]) for cell in json.loads(notebook.read_bytes())["cells"]]
     for page in (ROOT / "README.md", *ROOT.glob("docs/**/*.md")):
         text = page.read_text("utf-8")
         if "{eval-rst}" not in text:
