@@ -157,7 +157,7 @@ def test_a_run_of_ten_thousand_steps_is_repeated_only_three_times() -> None:
 
 
 def test_only_the_beginning_of_a_long_run_is_traced(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(watching, "_LONG_RUN", 250)
+    monkeypatch.setattr(watching, "_LONGEST_FULL_TRACE", 250)
     allow_steps(monkeypatch, 0)
     failure = failure_of(lambda sim: in_every_order(sim, 300))
     assert failure._observe is not None
@@ -165,7 +165,7 @@ def test_only_the_beginning_of_a_long_run_is_traced(monkeypatch: pytest.MonkeyPa
 
 
 def test_long_runs_are_freed_during_a_search(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(trials, "_LONG_RUN", 1)
+    monkeypatch.setattr(trials, "_FEWEST_STEPS_TO_FREE", 1)
     monkeypatch.setattr(trials, "_STEPS_BETWEEN_COLLECTIONS", 1)
     worlds: list[ref[Any]] = []
 

@@ -242,7 +242,7 @@ class StreamAgent(Generic[V, R]):
         # Reject a forbidden reply topic early, but only if the app was started in this process. If
         # this process is only a client, the agent may run in another program that allows other
         # reply topics.
-        if name and app.connected().has_begun and (why := app.reply_rules.why_refused(name)):
+        if name and app.connected().is_worker and (why := app.reply_rules.why_refused(name)):
             raise ValueError(f"agent {self.name} cannot reply there: {why}")
         return name
 

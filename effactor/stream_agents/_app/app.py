@@ -467,7 +467,7 @@ class App:
         here = self._system
         loop = asyncio.get_running_loop()
         if here is not None and here.system.loop is loop and not here.system.is_killed:
-            if here.has_begun:
+            if here.is_worker:
                 raise RuntimeError(f"{self!r} already runs")
             # The app was not started, but it has already created an actor system to send messages
             # to other workers. Shut that system down before starting a new one.

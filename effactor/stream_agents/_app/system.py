@@ -42,7 +42,7 @@ class AppSystem:
 
     Attributes:
         system: The services that `actor_system` offers to libraries.
-        has_begun: Whether the app was started. If not, it is only a client of other workers.
+        is_worker: Whether the app was started. If not, it is only a client of other workers.
         is_stopping: Whether `stop` was called.
         longest_pause: The maximum delay, in seconds, before a failed event is retried.
         instances: The running instances of the agents.
@@ -60,7 +60,7 @@ class AppSystem:
         self.system.groups.broker.register_app(app.id, inputs, is_worker=is_worker)
         if app.on_system is not None:
             app.on_system(self.actor_system)
-        self.has_begun: Final = is_worker
+        self.is_worker: Final = is_worker
         self.is_stopping: bool = False
         self.longest_pause: float = inf
         self.instances: list[Instance] = []

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.simulation.choices.servers import RealServers
     from effactor_interpreters.simulation.reports.facts import RacingWorkflows
 
-_LONG_RUN: Final = 5_000
+_LONGEST_FULL_TRACE: Final = 5_000
 _TRACED_STEPS_OF_LONG_RUN: Final = 200
 
 
@@ -35,7 +35,7 @@ def observe(
     A traced step takes eight times as long. So if the failing run has a great *length* in steps,
     and no race needs to be put into words, only the beginning is traced.
     """
-    is_fully_traced = length <= _LONG_RUN or (racers is not None and racers.has_cause)
+    is_fully_traced = length <= _LONGEST_FULL_TRACE or (racers is not None and racers.has_cause)
     traced_steps = sys.maxsize if is_fully_traced else _TRACED_STEPS_OF_LONG_RUN
     recording = decode(token, None)
     conditions = replace(recording.conditions, servers=servers)

@@ -14,7 +14,6 @@ interleave differently in each round.
 
 from __future__ import annotations
 
-from bisect import bisect_left
 from collections import Counter
 from dataclasses import dataclass
 from itertools import chain, pairwise
@@ -30,7 +29,7 @@ from effactor_interpreters.fibers.timer_labels import (
 )
 from effactor_interpreters.simulation.choices.conditions import plural
 from effactor_interpreters.simulation.choices.script import unnumbered
-from effactor_interpreters.simulation.events.events import SCENARIO
+from effactor_interpreters.simulation.events.events import SCENARIO, creating_step
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Hashable, Iterable, Iterator, Sequence
@@ -94,11 +93,12 @@ def _firings(run: RecordedChoices) -> Iterator[tuple[Tick, Tick | None]]:
     """
     steps = run.steps_since_first_timer
     records = run.trace.records
-    events_before = [step.events_before for step in steps]
+    events_before: list[int] = []
     ends = [*(step.records_before for step in steps[1:]), len(records)]
     ticks: list[Tick | None] = []  # the tick to which each step belongs
     for step, end in zip(steps, ends, strict=False):
-        creator = bisect_left(events_before, step.event, hi=len(ticks)) - 1
+        creator = creating_step(step.event, events_before)
+        events_before.append(step.events_before)
         tick = ticks[creator] if creator >= 0 else None
         own = [record for record in records[step.records_before : end] if record.source != SCENARIO]
         if own and own[0].kind == "timer" and not isinstance(own[0].subject, TimeoutLabel):

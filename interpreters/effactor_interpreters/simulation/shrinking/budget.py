@@ -26,12 +26,12 @@ if TYPE_CHECKING:
     from collections.abc import Generator
 
 MOST_STEPS: Final = 800_000
-"""The budget for a failing run of up to `_LONG_RUN` steps."""
+"""The budget for a failing run of up to `_LONGEST_WITH_FULL_BUDGET` steps."""
 
 FEWEST_STEPS: Final = 30_000
 """The budget for the longest runs."""
 
-_LONG_RUN: Final = 2_500
+_LONGEST_WITH_FULL_BUDGET: Final = 2_500
 """Above this many steps, a failing run that is twice as long gets an eighth of the budget."""
 
 _STEPS_OF_SETUP: Final = 50
@@ -44,7 +44,9 @@ class BudgetSpent(Exception):
 
 def steps_to_analyze(length: int) -> int:
     """Return the budget of steps for a failing run that has *length* steps."""
-    return max(FEWEST_STEPS, MOST_STEPS * _LONG_RUN**3 // max(length, _LONG_RUN) ** 3)
+    if length <= _LONGEST_WITH_FULL_BUDGET:
+        return MOST_STEPS
+    return max(FEWEST_STEPS, MOST_STEPS * _LONGEST_WITH_FULL_BUDGET**3 // length**3)
 
 
 class RerunBudget:

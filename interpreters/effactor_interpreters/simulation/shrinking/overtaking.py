@@ -38,6 +38,7 @@ from effactor_interpreters.simulation.choices.script import ScriptChooser, defau
 from effactor_interpreters.simulation.events.events import (
     SCENARIO,
     Firing,
+    creating_step,
     creation_number,
     is_cancellation,
 )
@@ -160,7 +161,7 @@ class _Timeline:
         known = self.pending.get((event.key, event.is_variant))
         if known is not None:
             return known
-        step = bisect_left(self._events_before, creation_number(event)) - 1
+        step = creating_step(creation_number(event), self._events_before)
         creator = self.happened[step] if step >= 0 else None
         kind, subject = event.kind_and_subject()
         is_of_test = kind == "begin" or (event.source == SCENARIO and kind != "wake")

@@ -8,12 +8,12 @@ A heartbeat can be `context.every`, a chain of `schedule_once`, or a loop that s
 recognize a periodic timer by how it behaves, and not by how it was set. A workflow whose fakes
 sleep before each answer also sets one timer after another, but it soon comes to its end.
 
-A wrong guess here makes the search weaker, but never changes what a run may do.
+A wrong guess here makes the search weaker, but never changes what a run may do. Reports
+have their own rule in `reports.ticks`, which reads the trace of a failing run.
 """
 
 from __future__ import annotations
 
-from bisect import bisect_left
 from collections import Counter, defaultdict
 from functools import cached_property
 from typing import TYPE_CHECKING, Final, NamedTuple
@@ -21,7 +21,12 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from effactor_interpreters.fibers.synchronous import SECOND
 from effactor_interpreters.fibers.timer_labels import stable_label
 from effactor_interpreters.simulation.choices.script import unnumbered, without_digits
-from effactor_interpreters.simulation.events.events import Firing, Return, creation_number
+from effactor_interpreters.simulation.events.events import (
+    Firing,
+    Return,
+    creating_step,
+    creation_number,
+)
 from effactor_interpreters.simulation.events.replica_paths import unique_path
 from effactor_interpreters.simulation.events.turns import Turn
 from effactor_interpreters.simulation.stepping.simulated_world import current_world
@@ -79,7 +84,7 @@ class TimelineEntry(NamedTuple):
 
     Attributes:
         time: The virtual time in nanoseconds.
-        cause: The number of the step that has created the event.
+        cause: The index of the step that has created the event, or -1.
         is_choice: Whether another event could have happened instead.
     """
 
@@ -151,7 +156,7 @@ class Timeline:
         if type(event) is Firing:
             time = max(time, event.timer.when)
             self._firings[event.timer.kind].append(time)
-        cause = bisect_left(self._events_before, creation_number(event))
+        cause = creating_step(creation_number(event), self._events_before)
         self._events_before.append(world.counters.events)
         entry = TimelineEntry(name, sender_of(event), time, cause, is_choice, can_be_slow(event))
         self.entries.append(entry)

@@ -18,7 +18,6 @@ events that the world offers.
 from __future__ import annotations
 
 from asyncio import Task
-from bisect import bisect_left
 from collections import Counter
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias, cast
@@ -34,6 +33,7 @@ from effactor_interpreters.simulation.events.events import (
     MessageArrival,
     ReplyProxy,
     Return,
+    creating_step,
     creation_number,
 )
 from effactor_interpreters.simulation.events.replica_paths import unique_path
@@ -225,7 +225,7 @@ class Lineages:
 
     def step_that_created(self, event: SimulatedEvent) -> int:
         """Return the number of the step that created an event, or 0 if it predates all steps."""
-        return bisect_left(self._events_before, creation_number(event)) - 1
+        return creating_step(creation_number(event), self._events_before)
 
     def _new_child(self, parent: Lineage, path: str) -> Lineage:
         if len(parent) == _MAX_DEPTH:
