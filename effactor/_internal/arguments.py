@@ -76,7 +76,6 @@ def number(
     least: float = 0,
     above: bool = False,
     most: float = _LARGEST,
-    others: str = "",
 ) -> float:
     """Check that *value* is a finite number within the bounds, and return it.
 
@@ -84,16 +83,13 @@ def number(
 
     Args:
         above: If true, *value* must be strictly greater than *least*.
-        others: Text for the error that names the other accepted values, such as `" or None"`.
     """
     if isinstance(value, bool) or not isinstance(value, int | float):
         raise TypeError(f"{where}: {argument} must be a {kind}, got {quoted(value)}")
     if (value > least if above else value >= least) and value <= most:
         return value
     bounds = _bounds(least, most, above=above)
-    raise ValueError(
-        f"{where}: {argument} must be a finite {kind}{bounds}{others}, got {quoted(value)}"
-    )
+    raise ValueError(f"{where}: {argument} must be a finite {kind}{bounds}, got {quoted(value)}")
 
 
 def _bounds(least: float, most: float, *, above: bool) -> str:
@@ -116,7 +112,8 @@ def in_seconds(
 ) -> float:
     """Convert a `Duration` to seconds, and check that it is finite and within the bounds.
 
-    The keyword arguments mean the same as for `number`.
+    The bounds mean the same as for `number`. *others* is text for the error that names the other
+    accepted values, such as `" or None"`.
     """
     if isinstance(value, (float, int)) and not isinstance(value, bool):
         length = value

@@ -222,8 +222,7 @@ def _look_up(table: Table, error: BaseException) -> Directive:
     return restart_or_escalate(error)
 
 
-def require_strategy(where: str, value: object) -> SupervisorStrategy:
-    """Check that *value* is a `SupervisorStrategy`, and return it."""
+def require_strategy(where: str, value: object) -> None:
     if not isinstance(value, SupervisorStrategy):
         if inspect.iscoroutine(value):
             value.close()
@@ -231,7 +230,6 @@ def require_strategy(where: str, value: object) -> SupervisorStrategy:
         raise TypeError(
             f"{where} must be a strategy such as OneForOneStrategy(), got {quoted(value)}{hint}"
         )
-    return value
 
 
 def _checked_table(name: str, table: Table) -> dict[type[Any], Directive]:

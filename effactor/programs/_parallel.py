@@ -108,7 +108,7 @@ def check_programs(where: str, programs: tuple[Any, ...]) -> None:
         raise TypeError(
             f"{where}: expected programs as separate arguments, got a collection; write *programs"
         )
-    structure.require_programs(where, "programs", programs)
+    structure.require_programs(where, programs)
 
 
 def checked_tuple(where: str, argument: str, values: Any) -> tuple[Any, ...]:
@@ -163,7 +163,7 @@ def gather(
         ValueError: If *concurrency* is less than 1, or *mode* is unknown.
     """
     branches = checked_tuple("gather", "programs", programs)
-    structure.require_programs("gather", "programs", branches)
+    structure.require_programs("gather", branches)
     check_concurrency("gather", concurrency)
     check_choice("gather", "mode", mode, _MODES)
     return Gather(branches, concurrency, mode)

@@ -150,12 +150,12 @@ def advice_for(value: object) -> str | None:
     return None
 
 
-def require_programs(where: str, argument: str, values: tuple[Any, ...]) -> None:
+def require_programs(where: str, values: tuple[Any, ...]) -> None:
     """Check that all values are programs."""
     for index, value in enumerate(values):
         # Test first, so that we format the argument's name only if there is an error.
         if not is_program(value):
-            _ = require_program(where, f"{argument}[{index}]", value)
+            _ = require_program(where, f"programs[{index}]", value)
 
 
 def require_function(where: str, argument: str, value: object, result: str) -> None:

@@ -17,13 +17,11 @@ class Changelog:
         partitions: Its number of partitions, if it has to be created. That number never changes.
         source: Name of the topic from whose events the table is made. A changelog is replicated
             like that topic.
-        is_followed: Whether workers keep replicas of it, with `Broker.follow`.
     """
 
     name: str
     partitions: int
     source: str = ""
-    is_followed: bool = False
 
 
 @final

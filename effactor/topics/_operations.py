@@ -66,16 +66,15 @@ class Subscribe(Operation[None]):
         return f"subscribe {who}to {what}"
 
 
-def require_topic(where: str, given: Topic[M]) -> Topic[M]:
-    """Return *given* if it is a `Topic`. Otherwise raise a `TypeError` with advice."""
+def require_topic(where: str, given: object) -> None:
+    """Raise a `TypeError` with advice unless *given* is a `Topic`."""
     hint = ""
     # Recognize an `AppTopic` by an attribute, because this module cannot import that class.
     if hasattr(given, "app"):
         hint = "; for the topic of an App, call its send(value=...)"
-    elif isinstance(given, str):  # pyright: ignore[reportUnnecessaryIsInstance]
+    elif isinstance(given, str):
         hint = f"; write topic({given!r}, MessageType)"
     check_type(where, "topic", given, Topic, "a Topic", hint)
-    return given
 
 
 def free_publish(topic: Topic[M], message: M, *, key: Key | None = None) -> Program[None]:

@@ -141,11 +141,11 @@ def snapshot_of(value: object) -> ValueSnapshot:
     return _SnapshotMaker().copy(value, _DEPTH)
 
 
-def snapshot_of_fields(name: str, fields: Iterable[tuple[str, object]]) -> ValueSnapshot:
-    """Take a snapshot of *fields* that prints like an object: `name(field=value, ...)`."""
+def snapshot_of_fields(fields: Iterable[tuple[str, object]]) -> ValueSnapshot:
+    """Take a snapshot of *fields* that prints as `(field=value, ...)`."""
     maker = _SnapshotMaker()
     parts = {f".{key}": maker.copy(value, _DEPTH) for key, value in fields}
-    return ValueSnapshot(f"{name}(", parts, ")")
+    return ValueSnapshot("(", parts, ")")
 
 
 class _SnapshotMaker:

@@ -137,7 +137,6 @@ def test_a_commit_of_another_epoch_is_refused(run: Run) -> None:
 
 def test_a_follower_has_the_whole_changelog_and_then_its_commits(run: Run) -> None:
     async def scenario(site: Site) -> None:
-        site.changelog = replace(site.changelog, is_followed=True)
         worker = await site.worker()
         assert await worker.commit(0, {"a": b"1", "b": b"1"})
         replica = Replica()

@@ -75,6 +75,3 @@ class WaitingBatches:
     def resume(self, batch: TakenBatch) -> None:
         """Resume *batch*'s partition."""
         del self._paused[batch.partition]
-
-    def resume_all(self) -> None:
-        self._paused.clear()

@@ -450,7 +450,7 @@ class AssignedTables:
         for table in self.definitions:
             registry.check_owner(table, self._agent.name)
             await registry.record_owner(table, self._agent.name)
-            wanted = Changelog(table.changelog, partitions, self._agent.topic.name, table.is_global)
+            wanted = Changelog(table.changelog, partitions, self._agent.topic.name)
             changelog = await registry.open(table, wanted, creates=True)
             assert changelog is not None
             self._changelogs[table] = changelog

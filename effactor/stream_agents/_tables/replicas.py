@@ -39,7 +39,7 @@ class TableReplica:
         self.created: Final = asyncio.Event()
         self._system = system
         self._table = table
-        self._changelog = Changelog(table.changelog, 1, is_followed=True)
+        self._changelog = Changelog(table.changelog, 1)
         self._empty = table.store_type(table, self._changelog, 0, system.now)
         self._is_ready = asyncio.Event()
 
@@ -85,7 +85,7 @@ class TableReplica:
                     await self.created.wait()
             self.created.clear()
             return
-        changelog = Changelog(self._table.changelog, partitions, is_followed=True)
+        changelog = Changelog(self._table.changelog, partitions)
         restore = Restore(self._system, self._table, changelog)
         await broker.follow(changelog, partial(self._receive, restore, partitions, set()))
 

@@ -26,6 +26,7 @@ from unittest import IsolatedAsyncioTestCase
 import pytest
 
 from effactor._internal.private_names import PYTHON, PrivateNames, Used
+from effactor.programs._call import is_async_def
 from effactor_interpreters.simulation.events.events import SCENARIO
 from effactor_interpreters.simulation.sandbox.loop import declare_test
 from effactor_interpreters.simulation.scenario.simulation import (
@@ -150,7 +151,7 @@ def shared_async_fixtures(item: Internals) -> list[str]:
         name
         for name, definitions in item._fixtureinfo.name2fixturedefs.items()
         if any(
-            each.scope != "function" and _is_async(inspect.unwrap(each.func))
+            each.scope != "function" and is_async_def(inspect.unwrap(each.func))
             for each in definitions
         )
     ]
@@ -211,10 +212,6 @@ def is_for_trio(item: Internals) -> bool:
     return bool(backend == "trio")
 
 
-def _is_async(function: object) -> bool:
-    return iscoroutinefunction(function) or isasyncgenfunction(function)
-
-
 def _renew(item: Internals) -> None:
     """Discard the previous run's fixture values and test class instance."""
     if item.cls is not None:
@@ -243,7 +240,7 @@ def _needs_thread(item: Internals) -> bool:
         return False
     known = item._fixtureinfo.name2fixturedefs
     definitions = [each for name in per_run_fixtures(item) for each in known.get(name, ())]
-    return not any(_is_async(inspect.unwrap(each.func)) for each in definitions)
+    return not any(is_async_def(inspect.unwrap(each.func)) for each in definitions)
 
 
 def _call_here(function: Callable[[], Any]) -> Any:
@@ -330,7 +327,7 @@ class AsyncFixtures:
         """Replace an async fixture with a synchronous wrapper while pytest sets it up."""
         function = fixturedef.func
         sim = request.node.stash.get(SIM, None)
-        if sim is None or not _is_async(function):
+        if sim is None or not is_async_def(function):
             return (yield)
         fixturedef.func = _synchronous(resolve_fixture_function(fixturedef, request), sim)
         try:

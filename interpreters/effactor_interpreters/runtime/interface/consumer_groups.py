@@ -112,11 +112,6 @@ class ConsumerMember(Protocol):
 class FailedAttempts(Protocol):
     """Counts one message's failed attempts, and applies the subscription's retry rules."""
 
-    @property
-    def member(self) -> ConsumerMember:
-        """The group member that received the message."""
-        ...
-
     def failed(self, who: str, what: str, error: Exception, /) -> float | None:
         """Log a failed attempt.
 

@@ -303,7 +303,7 @@ class MessageAttempts:
     """Counts one message's failed attempts, and computes the delay before each retry."""
 
     def __init__(self, member: Deliveries, before: int) -> None:
-        self.member: Final = member
+        self._member = member
         self.count: int = before
         self._last_error = ""
         self._schedule_state = member.rules.pause.begin()
@@ -311,8 +311,8 @@ class MessageAttempts:
 
     def failed(self, who: str, what: str, error: Exception) -> float | None:
         """Log a failure. Return the seconds until the next attempt, or None if there is none."""
-        system = self.member.system
-        rules = self.member.rules
+        system = self._member.system
+        rules = self._member.rules
         cause = error.cause if isinstance(error, HandlerFailed) else error
         self.count += 1
         self._last_error = quoted(cause)

@@ -420,7 +420,7 @@ class StepObserver:
             if not name.startswith("_") and not hasattr(value, "__get__") and not callable(value)
         }
         with _without_thread_switches():
-            state = snapshot_of_fields("", (defaults | getattr(actor, "__dict__", {})).items())
+            state = snapshot_of_fields((defaults | getattr(actor, "__dict__", {})).items())
         self._work += state.size
         return state
 

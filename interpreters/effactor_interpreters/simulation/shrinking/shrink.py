@@ -334,7 +334,7 @@ class _Shrinker:
     def _choices_of(self, script: Script) -> list[StepChoice]:
         """Run a script, and return the options that each of its steps had."""
         choices: list[StepChoice] = []
-        self._count(self.steer(ReportingChooser(script, "places", choices.append), script))
+        self._count(self.steer(ReportingChooser(script, choices.append), script))
         return choices
 
     def outline(self) -> None:
