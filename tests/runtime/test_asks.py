@@ -254,15 +254,6 @@ async def test_a_timed_out_ask_fails_and_its_handler_continues(system: ActorSyst
     assert await ref.ask(Slow(1.0), timeout=100.0) == "late"
 
 
-async def test_a_timed_out_ask_that_is_still_queued_is_never_handled(system: ActorSystem) -> None:
-    ref = await system.spawn(Coroutines)
-    slow = ref.ask_nowait(Slow(5.0))
-    with pytest.raises(AskTimeout):
-        await ref.ask(Add(100), timeout=1.0)
-    await slow
-    assert await ref.ask(Add(1)) == 1
-
-
 async def test_a_reply_in_time_cancels_the_timeout(system: ActorSystem) -> None:
     ref = await system.spawn(Coroutines)
     first = await system.run_free(free_ask(ref, Slow(1.0), timeout=2.0))

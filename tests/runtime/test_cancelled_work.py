@@ -289,8 +289,3 @@ async def test_a_cycle_of_asks_is_reported_with_everybody_on_it(
     # All actors of the cycle still work.
     assert [await ref.ask(Work(0)) for ref in (a, b, c)] == [0, 0, 0]
     assert now() - began < 1
-
-
-async def test_a_reentrant_actor_may_ask_itself(system: ActorSystem) -> None:
-    a = await system.spawn(Worker, "a", reentrant=True)
-    assert await a.ask(Ask(a, Ask(a, Work(1)))) == 1

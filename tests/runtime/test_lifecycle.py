@@ -349,7 +349,12 @@ def test_names_are_unique_and_free_again_once_stopped(world: World) -> None:
             await system.spawn(Worker, "a")
         await ref.stop()
         await ref.join()
+        assert "/a" not in system_of(system).cells
         again = await system.spawn(Worker, "a")
+        assert again != ref
+        assert await again.ask(Job("count")) == 1
+        with pytest.raises(ActorStopped):
+            await system.run_free(free_ask(ref, Job("count")))
         one = await system.spawn(Worker)
         two = await system.spawn(Worker)
         return again.path, one.path, two.path

@@ -10,7 +10,6 @@ from typing import Any
 
 import pytest
 from common import now
-from returns.result import Failure
 from worlds import FakeClockLoop, World, in_one_world
 
 from effactor import (
@@ -26,7 +25,7 @@ from effactor import (
     handler,
 )
 from effactor.actors import ShutdownMode, SpawnOptions, When, stash
-from effactor.errors import ActorStopped, HandlerFailed, NameTaken, Unhandled
+from effactor.errors import ActorStopped, HandlerFailed, Unhandled
 from effactor.interpreters import Simulation, explore, simulate
 from effactor_interpreters.runtime.system.actor_system import system_of
 
@@ -700,25 +699,6 @@ async def test_a_program_that_is_left_behind_answers_its_ask(system: ActorSystem
     await system.shutdown(timeout=1)
     with pytest.raises(ActorStopped, match="was being handled"):
         await ask
-
-
-def test_names_are_free_again_once_stopped(world: World) -> None:
-    async def body(system: ActorSystem) -> Any:
-        first = await system.spawn(Worker, "a")
-        with pytest.raises(NameTaken):
-            await system.spawn(Worker, "a")
-        await first.stop()
-        await first.join()
-        assert "/a" not in system_of(system).cells
-        second = await system.spawn(Worker, "a")
-        assert first != second
-        return await second.ask(Job("echo", 2)), await system.run_free(
-            free_ask(first, Job("echo")).attempt()
-        )
-
-    answer, old = world.run(body)
-    assert answer == 2
-    assert isinstance(old, Failure)
 
 
 class Unstartable(Actor):

@@ -64,10 +64,6 @@ def test_a_field_has_a_name_in_objects_and_mappings(item: Any) -> None:
     assert field_getter("test", "time", "at")(item) == 5
 
 
-def as_any(value: Any) -> Any:
-    return value
-
-
 @pytest.mark.parametrize(
     ("wrong", "error", "text"),
     [

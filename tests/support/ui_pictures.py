@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-import shutil
 import subprocess
 import sys
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
-from urllib.parse import urljoin
 
 if TYPE_CHECKING:
     from collections.abc import Generator
@@ -34,22 +32,3 @@ def save_view(page: Page, png: str | PathLike[str], *, width: int = 1100) -> Non
     """Save all of what a page shows, without empty space below it."""
     page.set_viewport_size({"width": width, "height": 200})
     page.screenshot(path=str(png), full_page=True)
-
-
-def save_screenshot(
-    database: str | PathLike[str], view: str, png: str | PathLike[str], *, width: int = 1100
-) -> None:
-    """Save a picture of one *view* of a database, such as "./" or "run?id=order-7".
-
-    Call it where no event loop runs. The page warns unless a process performs the runs meanwhile:
-    `sample_runs.idle_owner` stands in for one.
-    """
-    from playwright.sync_api import sync_playwright
-
-    with serving(database) as address, sync_playwright() as playwright:
-        page = playwright.chromium.launch(executable_path=shutil.which("chromium")).new_page()
-        page.goto(address)
-        response = page.goto(urljoin(address, view))
-        assert response is not None
-        assert response.ok, page.inner_text("main")
-        save_view(page, png, width=width)
