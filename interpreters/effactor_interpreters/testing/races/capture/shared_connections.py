@@ -38,7 +38,6 @@ class OpenTransaction(NamedTuple):
     database: str
     driver: Foreign
     is_open: Callable[[], bool]
-    is_async: bool = False
 
     def fetch(self, query: str) -> Sequence[Sequence[Any]]:
         """Run a query inside this transaction, and return its rows.
@@ -84,7 +83,6 @@ def transaction_of(connection: Foreign) -> OpenTransaction | None:
         connection.engine.url.database,
         connection.connection,
         lambda: bool(transaction.is_active),
-        connection.dialect.is_async,
     )
 
 
