@@ -53,7 +53,7 @@ class Edit(NamedTuple):
 
 
 DURABLE: Final = "interpreters/effactor_interpreters/durable"
-EVENTS: Final = f"{DURABLE}/events.py"
+EVENTS: Final = f"{DURABLE}/records/events.py"
 FEATURES: Final = "tests/support/releases/released_features.py"
 FEED: Final = "        event = JournalEvent(self.next_number, at, kind,"
 LAST_SIGNAL: Final = '            await durable.signal("patched", "begin")\n'
@@ -61,12 +61,12 @@ NEW_EVENT: Final = [
     # A new kind of event, which comes before each signal with the value "gift".
     Edit(EVENTS, '    "stopped",\n', '    "stopped",\n    "gift",\n'),
     Edit(
-        f"{DURABLE}/state_machine.py",
+        f"{DURABLE}/machine/state_machine.py",
         'case "set aside" | "continued":',
         'case "set aside" | "continued" | "gift":',
     ),
     Edit(
-        f"{DURABLE}/state_machine.py",
+        f"{DURABLE}/machine/state_machine.py",
         FEED,
         f"""        if body == '"gift"': self._feed_new(at, "gift")\n{FEED}""",
     ),
@@ -92,8 +92,10 @@ NEW_EVENT: Final = [
     ),
 ]
 ITS_FORMAT: Final = [
-    Edit(f"{DURABLE}/formats.py", f"\nFORMAT: Final = {FORMAT}", f"\nFORMAT: Final = {NEXT}"),
-    Edit(f"{DURABLE}/formats.py", "int]] = {", f'int]] = {{"gift": {NEXT}, '),
+    Edit(
+        f"{DURABLE}/records/formats.py", f"\nFORMAT: Final = {FORMAT}", f"\nFORMAT: Final = {NEXT}"
+    ),
+    Edit(f"{DURABLE}/records/formats.py", "int]] = {", f'int]] = {{"gift": {NEXT}, '),
 ]
 NEW_FIELDS: Final = [
     # A new field in a record with names, and in a record with an order. All runs get both.
