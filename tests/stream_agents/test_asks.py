@@ -380,7 +380,7 @@ def test_a_reply_that_cannot_be_sent_is_a_dead_letter(world: World, *, slow: boo
             if slow:
                 in_a_second(app, "no topic")
             with pytest.raises(ValueError, match="topic: name must be"):
-                await till.send(value=Bill(1, 1), reply_to="no topic", asked_group=till.group)
+                await till.send(value=Bill(1, 1), reply_to="no topic")
             for a in (1, -1, 0):  # as others may do
                 envelope = TopicEnvelope(Bill(a, 1), reply_to="no topic", asked_group=till.group)
                 await app.connected().actor_system.publish(till.topic.parts[0], envelope)
