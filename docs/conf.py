@@ -125,7 +125,7 @@ _private = [
     *("AgentLoop", "DurableJoinOptions", "JoinSource", "Step", "_Refusing"),
     *("AppTables", "BaseTable", "FailureDetails", "ObservedRun", "RunningHost", "TableDefinition"),
     *("_AsyncDecorator", "_Decorator"),
-    "AnyFunction",
+    *("AnyFunction", "BrokerBackend"),
 ]
 # What constructors that users never call name, and aliases of literals.
 _aliases = [

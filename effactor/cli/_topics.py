@@ -97,7 +97,7 @@ def _ask_server(
         try:
             return await request(server)
         finally:
-            await server.finish()
+            await server._backend.finish()
 
     try:
         check_not_redis("--broker", broker)

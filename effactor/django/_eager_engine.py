@@ -159,7 +159,7 @@ class EagerEngine:
         self._loop = loop
         self._world = VirtualWorld(loop, time)
         self._jobs = _Jobs(self._world)
-        self._system = ActorSystem(dispatchers={"free_thread": self._jobs}, world=self._world)
+        self._system = ActorSystem(dispatchers={"free_thread": self._jobs}, _world=self._world)
         self._durable = Durable(self._system, "the test", workflows, grace_period=0)
         self._exits = AsyncExitStack()
         self._turn = asyncio.Lock()  # held for the thread that performs the steps

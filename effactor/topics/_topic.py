@@ -262,8 +262,8 @@ def topic(
         partitions: The number of partitions, which limits how many messages a consumer group
             handles at the same time. It must be the same in all processes.
         codec: The codec for other processes; None for a `Codec` of *type*.
-        compact: Whether the broker keeps the last message of each key, for `Broker.latest`. The
-            message None deletes its key.
+        compact: Whether the broker keeps the last message of each key. The message None deletes
+            its key.
 
     Returns:
         The topic.

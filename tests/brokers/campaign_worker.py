@@ -126,7 +126,7 @@ async def await_faults() -> None:
 
 def pause_in_restore(note: Path) -> None:
     """Pause once, when a partition of the totals is half read, and name it in a file."""
-    restore = broker.restore
+    restore = broker._backend.restore
     # With the broker's `config`, a restore now fetches less than 100 kB of a partition ahead.
     patch.object(scan, "_FETCH_BYTES", 2**14).start()
 
@@ -143,7 +143,7 @@ def pause_in_restore(note: Path) -> None:
 
         return await restore(changelog, positions, receive_and_pause)
 
-    patch.object(broker, "restore", watched).start()
+    patch.object(broker._backend, "restore", watched).start()
 
 
 if "PAUSE_IN_RESTORE" in os.environ:

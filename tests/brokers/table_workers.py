@@ -1,4 +1,4 @@
-"""Members that keep a table with nothing but the methods of `Broker`, for the tests of brokers."""
+"""Members that keep a table with nothing but a `BrokerBackend`, for the tests of brokers."""
 
 from __future__ import annotations
 
@@ -63,14 +63,14 @@ class Site:
     async def worker(self, broker: Broker | None = None) -> TableWorker:
         """Return a new process that has restored all partitions."""
         worker = TableWorker(self, broker or await self.process())
-        await worker.broker.open_changelog(self.changelog)
+        await worker.broker._backend.open_changelog(self.changelog)
         await worker.join()
         return worker
 
     async def publish(
         self, broker: Broker, event: int, key: str | int, partition: int | None = None
     ) -> None:
-        storing = broker.publish(self.events, event, key, None, partition)
+        storing = broker._backend.publish(self.events, event, key, None, partition)
         if storing is not None:
             await storing
 
@@ -89,7 +89,7 @@ class TableWorker:
 
     async def join(self) -> None:
         """Join the group, wait for both partitions, and restore them."""
-        self.member = self.broker.join(
+        self.member = self.broker._backend.join(
             Subscription(self.site.events, self.site.group), lambda: None
         )
         self.site.stack.callback(self.member.leave)
@@ -100,7 +100,9 @@ class TableWorker:
     async def restore(self) -> None:
         self.table.pages.clear()
         changelog = self.site.changelog
-        self.positions = await self.broker.restore(changelog, self.positions, self.table.receive)
+        self.positions = await self.broker._backend.restore(
+            changelog, self.positions, self.table.receive
+        )
 
     async def take(self) -> Batch:
         async with asyncio.timeout(100):
@@ -117,7 +119,7 @@ class TableWorker:
         position = self.positions[partition]
         return [
             Output(
-                self.broker.prepare_entry(changelog, partition, position, key, data),
+                self.broker._backend.prepare_entry(changelog, partition, position, key, data),
                 outcomes.append,
             )
             for key, data in entries.items()

@@ -317,7 +317,7 @@ def test_other_members_continue_while_a_message_fails(run: Any) -> None:
         for _ in range(2):
             await system.spawn(shop.clerk(work, pause=spaced(1000)))
         for number in (2, 1, 0):
-            if waits := broker.publish(shop.orders, Order("a", number), "a", None, number):
+            if waits := broker._backend.publish(shop.orders, Order("a", number), "a", None, number):
                 await waits
             await until(lambda: shop.log)
         assert sorted((await shop.handled(2))["a"]) == [0, 1]
@@ -409,7 +409,7 @@ def test_a_compact_topic_keeps_the_last_message_of_each_key(run: Any) -> None:
         _, broker = await shop.process()
         kept = {
             key: stock.codec.decode(message) if isinstance(message, Encoded) else message
-            for key, message in (await broker.latest(stock)).items()
+            for key, message in (await broker._backend.latest(stock)).items()
         }
         assert kept == {"a": Order("a", 3), "c": Order("c", 4), 7: Order("7", 5)}
 
@@ -428,13 +428,13 @@ def test_outputs_are_published_with_an_acknowledgement_or_not_at_all(run: Any) -
         (system, broker), results = await shop.process(), dict[str, bool]()
         bills = topic(f"{shop.name}-bills", str)
         received = aiter(system.messages(bills))
-        late = broker.join(shop.group(lease=0.5), lambda: None)
+        late = broker._backend.join(shop.group(lease=0.5), lambda: None)
         await shop.send(system, 1, customers="a")
         lost = await taken(late)
-        member = broker.join(shop.group(), lambda: None)
+        member = broker._backend.join(shop.group(), lambda: None)
         for who, batch, bill in ((late, lost, "late"), (member, await taken(member), "in time")):
             done = partial(results.__setitem__, bill)
-            who.acknowledge(batch, 1, [Output(broker.prepare(bills, bill, None), done)])
+            who.acknowledge(batch, 1, [Output(broker._backend.prepare(bills, bill, None), done)])
         await until(lambda: len(results) == 2)
         assert results == {"in time": True, "late": False}
         assert await anext(received) == "in time"
@@ -448,7 +448,7 @@ def test_a_temporary_group_begins_now_and_leaves_nothing(run: Any) -> None:
     async def scenario(shop: Shop) -> None:
         system, broker = await shop.process()
         await shop.send(system, 0, customers="a")
-        member = broker.join(shop.group(), lambda: None, temporary=True)
+        member = broker._backend.join(shop.group(), lambda: None, temporary=True)
         await shop.send(system, 1, customers="a")
         batch = await taken(member)
         ((message, key),) = batch.messages

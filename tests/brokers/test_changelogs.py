@@ -65,11 +65,11 @@ def test_a_changelog_is_created_only_on_request_and_keeps_its_partitions(run: Ru
     async def scenario(site: Site) -> None:
         broker = await site.process()
         with pytest.raises(LookupError):
-            await broker.open_changelog(site.changelog, creates=False)
+            await broker._backend.open_changelog(site.changelog, creates=False)
         with pytest.raises(LookupError):
-            await broker.restore(site.changelog, {0: None}, Replica().receive)
-        assert await broker.open_changelog(site.changelog) == 2
-        assert await broker.open_changelog(replace(site.changelog, partitions=5)) == 2
+            await broker._backend.restore(site.changelog, {0: None}, Replica().receive)
+        assert await broker._backend.open_changelog(site.changelog) == 2
+        assert await broker._backend.open_changelog(replace(site.changelog, partitions=5)) == 2
 
     run(scenario)
 
@@ -82,7 +82,7 @@ def test_a_restore_gives_the_last_value_of_each_key_of_the_wanted_partitions(run
         assert await worker.commit(0, {"gone": None, "key 1": b"new"})
         assert await worker.commit(1, {"key 1": b"other"})
         replica = Replica()
-        positions = await worker.broker.restore(site.changelog, {0: None}, replica.receive)
+        positions = await worker.broker._backend.restore(site.changelog, {0: None}, replica.receive)
         assert list(positions) == [0]
         assert replica.entries == {0: many | {"key 1": b"new", "\ud800\udcff": b"\xff"}}
         assert replica.pages[0].is_first
@@ -90,12 +90,14 @@ def test_a_restore_gives_the_last_value_of_each_key_of_the_wanted_partitions(run
 
         replica = Replica(unwanted=[0])
         both = {0: None, 1: None}
-        assert list(await worker.broker.restore(site.changelog, both, replica.receive)) == [1]
+        assert list(
+            await worker.broker._backend.restore(site.changelog, both, replica.receive)
+        ) == [1]
         assert [page.partition for page in replica.pages].count(0) == 1
         assert replica.entries[1] == {"key 1": b"other"}
 
         with pytest.raises(ZeroDivisionError):
-            await worker.broker.restore(site.changelog, both, lambda _: 1 / 0 > 0)
+            await worker.broker._backend.restore(site.changelog, both, lambda _: 1 / 0 > 0)
 
     run(scenario)
 
@@ -141,7 +143,7 @@ def test_a_follower_has_the_whole_changelog_and_then_its_commits(run: Run) -> No
         assert await worker.commit(0, {"a": b"1", "b": b"1"})
         replica = Replica()
         broker = await site.process()
-        following = asyncio.create_task(broker.follow(site.changelog, replica.receive))
+        following = asyncio.create_task(broker._backend.follow(site.changelog, replica.receive))
         await until(lambda: {page.partition for page in replica.pages if page.is_last} == {0, 1})
         assert replica.entries[0] == {"a": b"1", "b": b"1"}
         assert await worker.commit(0, {"a": None})
@@ -164,7 +166,9 @@ def test_partition_of_says_where_a_key_is_published(run: Run) -> None:
             batch = await worker.take()
             found |= {key: batch.partition for _, key in batch.messages}
             worker.member.acknowledge(batch, len(batch.messages))
-        assert found == {key: worker.broker.partition_of(site.events, key, 2) for key in keys}
+        assert found == {
+            key: worker.broker._backend.partition_of(site.events, key, 2) for key in keys
+        }
 
     run(scenario)
 

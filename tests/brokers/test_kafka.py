@@ -212,7 +212,7 @@ async def test_publish_returns_when_kafka_has_the_record_where_java_would_put_it
     for key in hashes:
         await system.publish(orders, Order("a", 1), key=key)
     await system.publish(orders, Order("a", 1), key=21)
-    await broker.publish(orders, Order("a", 1), "chosen", None, 6)
+    await broker._backend.publish(orders, Order("a", 1), "chosen", None, 6)
     partitions = {(key.encode(), (hashed & 0x7FFFFFFF) % 7) for key, hashed in hashes.items()}
     records = await at.read(at.name)
     assert {(it.key(), it.partition()) for it in records} == partitions | {(b"chosen", 6)}
@@ -221,7 +221,7 @@ async def test_publish_returns_when_kafka_has_the_record_where_java_would_put_it
     headers = Counter(tuple(it.headers()) for it in records)
     assert headers == {plain: 4, (("effactor-key", b"int"), *plain): 1}
     with pytest.raises(ValueError, match="has partitions 0 to 6, got 7"):
-        await broker.publish(orders, Order("a", 1), None, None, 7)
+        await broker._backend.publish(orders, Order("a", 1), None, None, 7)
 
 
 def counting(
@@ -323,9 +323,9 @@ async def test_kafka_refuses_the_transaction_of_a_member_that_was_away(
     bills, results = topic(f"{at.name}-bills", str), dict[str, bool]()
     for who, broker in (("away", at.broker(config=config)), ("next", at.broker())):
         await at.system(broker)
-        member = broker.join(Subscription(at.orders, at.name), lambda: None)
+        member = broker._backend.join(Subscription(at.orders, at.name), lambda: None)
         done = partial(results.__setitem__, who)
-        output = Output(broker.prepare(bills, who, None), done)
+        output = Output(broker._backend.prepare(bills, who, None), done)
         member.acknowledge(await taken(member), handled, [output])
         await until(is_away.is_set)
     await until(lambda: results)
@@ -362,7 +362,7 @@ async def test_a_consumer_is_closed_only_after_its_last_rebalance(
     at.write(order("a"))
     broker = at.broker(config={"max.poll.interval.ms": 2000, "session.timeout.ms": 2000})
     await at.system(broker)
-    member = broker.join(Subscription(at.orders, at.name), lambda: None)
+    member = broker._backend.join(Subscription(at.orders, at.name), lambda: None)
     await taken(member)
     member.leave()
     await until(lambda: held_at_close)
@@ -524,11 +524,11 @@ async def test_a_topic_is_read_when_it_has_grown_or_was_recreated(
 
     await (await at.system(broker := at.broker(session_timeout=3))).spawn(Clerk)
     for number in range(3):
-        await broker.publish(numbers, number, None, None)
+        await broker._backend.publish(numbers, number, None, None)
     await until(lambda: len(seen) == 3)
     await at.ask("create_partitions", [admin.NewPartitions(at.name, 2)])
     await until(lambda: at.partitions(at.name) == 2)
-    await broker.publish(numbers, 3, None, None, 1)
+    await broker._backend.publish(numbers, 3, None, None, 1)
     await until(lambda: 3 in seen)
     # The event loop stands still, so that the broker never sees the topic missing.
     at.admin.delete_topics([at.name])[at.name].result()
@@ -544,7 +544,9 @@ async def test_a_slow_handler_keeps_its_partition_from_other_processes(at: Kafka
     members: list[Member] = []
     for broker in (at.broker(session_timeout=3), at.broker(session_timeout=3)):
         await at.system(broker)
-        members.append(broker.join(Subscription(at.orders, at.name, lease=0.1), lambda: None))
+        members.append(
+            broker._backend.join(Subscription(at.orders, at.name, lease=0.1), lambda: None)
+        )
     while True:
         group = await at.ask("describe_consumer_groups", [at.name])
         if (group.state.name, len(group.members)) == ("STABLE", 2):
@@ -619,7 +621,7 @@ async def test_none_is_a_tombstone_in_a_compact_topic(at: Kafka) -> None:
         await system.publish(stock, value, key=key)
     assert [it.value() for it in await at.read(at.name)] == [b"1", b"2", b"3", None]
     at.write(None, key="b")
-    assert list(await broker.latest(stock)) == ["c"]
+    assert list(await broker._backend.latest(stock)) == ["c"]
 
 
 @live
@@ -687,7 +689,7 @@ async def test_an_ask_has_fausts_form_and_its_topic_for_replies_is_deleted(at: K
 async def delete(at: Kafka, broker: KafkaBroker, name: str) -> None:
     """Delete a topic, and wait until a broker has noticed."""
     await at.ask("delete_topics", [name])
-    await until(lambda: name not in broker._connection.topics.known)
+    await until(lambda: name not in broker._backend._connection.topics.known)
 
 
 @live
@@ -724,12 +726,12 @@ async def test_a_write_creates_neither_a_deleted_changelog_nor_the_reply_topic_o
 ) -> None:
     broker = at.broker(session_timeout=1)
     await at.system(broker)
-    await broker.open_changelog(Changelog(at.name, 1, source="orders"))
+    await broker._backend.open_changelog(Changelog(at.name, 1, source="orders"))
     await delete(at, broker, at.name)
     changelog: Topic[int] = Topic(at.name, int, None, 1, Codec(), compact=True, source="orders")
     for missing in (changelog, topic(f"{at.name}-replies-{32 * '0'}", int)):
         with pytest.raises(LookupError, match=missing.name):
-            await broker.publish(missing, 1, "key", None)
+            await broker._backend.publish(missing, 1, "key", None)
 
 
 @live
@@ -753,14 +755,14 @@ async def test_a_repartition_topic_has_no_retention_and_loses_only_what_is_commi
     await at.start(app)
     at.stack.callback(may_continue.set)
     name = f"{at.name}-add.by-text"
-    admin = broker._connection.admin
+    admin = broker._backend._connection.admin
     at.write(b"1")
     await until(lambda: seen == [1])
     while await admin.offsets(name, "earliest") == {0: 0}:  # noqa: ASYNC110 - it has no event
         await asyncio.sleep(0.05)
     at.write(b"2")
     await until(lambda: seen == [1, 2])
-    for group in list(broker._connection._groups.values()):
+    for group in list(broker._backend._connection._groups.values()):
         if group.topic.name == name:
             await group.delete_committed_records()
     assert (await admin.offsets(name, "earliest"))[0] <= 2  # the first record has a marker at 1
@@ -868,7 +870,7 @@ async def test_a_stuck_partition_is_paused_and_the_other_continues(
     await at.create(at.name, 2)
     at.write(*[b"x" * size] * records, partition=0)
     await at.system(broker := at.broker())
-    member: Any = broker.join(Subscription(topic(at.name, bytes), at.name), lambda: None)
+    member: Any = broker._backend.join(Subscription(topic(at.name, bytes), at.name), lambda: None)
     first = await taken(member)
     for _ in range(5):
         at.write(b"other", partition=1)
@@ -1066,12 +1068,12 @@ async def test_a_producer_with_a_fatal_error_is_made_anew(
     broker: Any = at.broker()
     system = await at.system(broker)
     await system.publish(at.orders, Order("a", 1))
-    real = broker._connection.publisher._producer
+    real = broker._backend._connection.publisher._producer
 
     def fail(*_: object) -> None:
         raise kafka.KafkaException(kafka.KafkaError(-150, "out of order", fatal=True))
 
-    broker._connection.publisher._producer = SimpleNamespace(
+    broker._backend._connection.publisher._producer = SimpleNamespace(
         poll=fail, purge=real.purge, __exit__=real.__exit__
     )
     await until(lambda: lines(caplog))
@@ -1097,9 +1099,9 @@ async def test_an_offset_that_retention_has_removed_is_logged(
 def test_threads_end_with_an_event_loop_whose_system_was_not_shut_down(at: Kafka) -> None:
     async def body() -> None:
         broker = at.broker()
-        broker.listen(at.orders)
-        await broker.publish(at.orders, Order("a", 1), None, None)
-        await taken(broker.join(Subscription(at.orders, at.name), lambda: None))
+        broker._backend.listen(at.orders)
+        await broker._backend.publish(at.orders, Order("a", 1), None, None)
+        await taken(broker._backend.join(Subscription(at.orders, at.name), lambda: None))
 
     asyncio.run(body())
     asyncio.run(until_our_threads_end())

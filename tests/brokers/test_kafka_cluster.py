@@ -180,7 +180,7 @@ def test_internal_topics_are_replicated_like_their_own_source(cluster: SecuredCl
 
     async def run() -> None:
         async with app:
-            await until(lambda: broker._connection.topics.known.keys() >= set(names))
+            await until(lambda: broker._backend._connection.topics.known.keys() >= set(names))
 
     asyncio.run(run())
     partitions = cluster.partitions()

@@ -104,7 +104,9 @@ class KafkaSite(Site):
     async def member(self) -> TableWorker:
         """Return a new process in the group, which has restored nothing."""
         worker = TableWorker(self, await self.process())
-        worker.member = worker.broker.join(Subscription(self.events, self.group), lambda: None)
+        worker.member = worker.broker._backend.join(
+            Subscription(self.events, self.group), lambda: None
+        )
         return worker
 
 
@@ -147,7 +149,7 @@ async def has_fetched(worker: TableWorker, *counts: int) -> None:
 
 
 def connection_of(broker: Any) -> Any:
-    return broker._connection
+    return broker._backend._connection
 
 
 # ------------------------------------------------------------ changelogs
@@ -158,7 +160,7 @@ async def test_a_restore_waits_for_an_open_transaction_as_long_as_that_can_last(
     site: KafkaSite,
 ) -> None:
     broker = await site.process()
-    await broker.open_changelog(site.changelog)
+    await broker._backend.open_changelog(site.changelog)
     producer = site.open_transaction()
     producer.produce(site.changelog.name, b"1", b"aborted", 0)
     producer.flush(30)
@@ -168,17 +170,21 @@ async def test_a_restore_waits_for_an_open_transaction_as_long_as_that_can_last(
     producer.flush(30)
 
     # The partition is revoked during the wait.
-    assert await broker.restore(site.changelog, {0: None}, lambda page: page.is_first) == {}
+    assert (
+        await broker._backend.restore(site.changelog, {0: None}, lambda page: page.is_first) == {}
+    )
 
     replica = Replica()
     with pytest.MonkeyPatch.context() as patches:
         patches.setattr(KafkaSettings, "abort_timeout", 0.1)
         with pytest.raises(ConnectionError, match="a transaction is still open"):
-            await broker.restore(site.changelog, {0: None}, replica.receive)
+            await broker._backend.restore(site.changelog, {0: None}, replica.receive)
     assert not any(page.is_last for page in replica.pages)
 
     replica = Replica()
-    restoring = asyncio.create_task(broker.restore(site.changelog, {0: None}, replica.receive))
+    restoring = asyncio.create_task(
+        broker._backend.restore(site.changelog, {0: None}, replica.receive)
+    )
     await until(lambda: replica.pages[1:])
     producer.commit_transaction(30)
     await restoring
@@ -190,7 +196,7 @@ async def test_a_negative_offset_is_not_taken_for_the_end_of_a_topic(
     site: KafkaSite, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     broker = await site.process()
-    await broker.open_changelog(site.changelog)
+    await broker._backend.open_changelog(site.changelog)
     ask = KafkaAdmin._request
 
     async def cut(client: KafkaAdmin, what: str, method: str, *values: Any) -> list[Any]:
@@ -200,8 +206,8 @@ async def test_a_negative_offset_is_not_taken_for_the_end_of_a_topic(
 
     monkeypatch.setattr(KafkaAdmin, "_request", cut)
     failures = await asyncio.gather(
-        broker.restore(site.changelog, {0: None}, Replica().receive),
-        broker.latest(topic(site.changelog.name, int, compact=True)),
+        broker._backend.restore(site.changelog, {0: None}, Replica().receive),
+        broker._backend.latest(topic(site.changelog.name, int, compact=True)),
         return_exceptions=True,
     )
     assert [type(failure) for failure in failures] == [ConnectionError] * 2
@@ -243,14 +249,14 @@ async def test_a_changelog_that_can_lose_or_has_lost_entries_is_refused(site: Ka
     name = site.changelog.name
     site.create(name, {"cleanup.policy": "compact,delete"})
     with pytest.raises(ValueError, match=r"cleanup\.policy=compact,delete, so Kafka would delete"):
-        await broker.open_changelog(site.changelog)
+        await broker._backend.open_changelog(site.changelog)
     site.write(name, b"1", b"2")
     site.ask("delete_records", [kafka.TopicPartition(name, 0, 1)])
     with pytest.raises(ValueError, match="has lost its records before offset 1"):
-        await broker.restore(site.changelog, {0: None}, Replica().receive)
+        await broker._backend.restore(site.changelog, {0: None}, Replica().receive)
     site.write(name, b"1", key=b"\xff", partition=1)
     with pytest.raises(ValueError, match="another program has written this changelog"):
-        await broker.restore(site.changelog, {1: None}, Replica().receive)
+        await broker._backend.restore(site.changelog, {1: None}, Replica().receive)
 
 
 @live
@@ -271,9 +277,9 @@ async def test_records_that_are_deleted_during_a_restore_make_it_fail(site: Kafk
         return True
 
     with pytest.raises(ConnectionError, match="out of range"):
-        await broker.restore(site.changelog, {0: None}, delete)
+        await broker._backend.restore(site.changelog, {0: None}, delete)
     with pytest.raises(ConnectionError, match="was recreated while it was read"):
-        await broker.restore(site.changelog, {1: None}, recreate)
+        await broker._backend.restore(site.changelog, {1: None}, recreate)
 
 
 @live
@@ -283,7 +289,7 @@ async def test_a_recreated_changelog_is_followed_anew_and_gets_no_entry_of_the_o
     worker = await site.worker(await site.watchful_process())
     assert await worker.commit(0, {"old": b"1"})
     replica = Replica()
-    following = asyncio.create_task(worker.broker.follow(site.changelog, replica.receive))
+    following = asyncio.create_task(worker.broker._backend.follow(site.changelog, replica.receive))
     await until(lambda: any(page.is_last for page in replica.pages))
     site.recreate(site.changelog.name)
     site.write(site.changelog.name, b"1", key=b"new")
@@ -541,7 +547,7 @@ async def test_a_raised_limit_of_a_topic_is_noticed(site: KafkaSite) -> None:
     broker = await site.watchful_process()
     texts = topic(site.name, str)
     with pytest.raises(Unencodable):
-        await connection_of(broker).publish(broker.prepare(texts, "x" * 1000, None), None)
+        await connection_of(broker).publish(broker._backend.prepare(texts, "x" * 1000, None), None)
     operation = admin.AlterConfigOpType.SET
     limit = admin.ConfigEntry("max.message.bytes", "9000", incremental_operation=operation)
     changed = admin.ConfigResource("topic", site.name, incremental_configs=[limit])

@@ -73,11 +73,12 @@ def test_a_broker_that_cannot_connect_gives_one_line(shell: Shell) -> None:
     from effactor.brokers import MemoryBroker
     from effactor.stream_agents import App
 
-    class Broker(MemoryBroker):
-        async def start(self):
-            raise ConnectionError("no answer")
+    async def start():
+        raise ConnectionError("no answer")
 
-    app = App("shop", broker=Broker())
+    broker = MemoryBroker()
+    broker._backend.start = start
+    app = App("shop", broker=broker)
     """
     shell.write("alone.py", code)
     result = shell.effactor("worker", "alone")
@@ -89,14 +90,17 @@ BROKEN = """
     from effactor import stream_agents as faust
     from effactor.brokers import MemoryBroker
 
-    class Broker(MemoryBroker):
-        def join(self, subscription, *more, **options):
-            member = super().join(subscription, *more, **options)
-            if subscription.topics.name == "broken":
-                member.take = lambda ahead: 1 / 0
-            return member
+    broker = MemoryBroker()
+    join = broker._backend.join
 
-    app = faust.App("shop", broker=Broker())
+    def join_and_break(subscription, *more, **options):
+        member = join(subscription, *more, **options)
+        if subscription.topics.name == "broken":
+            member.take = lambda ahead: 1 / 0
+        return member
+
+    broker._backend.join = join_and_break
+    app = faust.App("shop", broker=broker)
 
     @app.agent(app.topic("TOPIC"), name="saves", max_attempts=2)
     async def saves(stream):

@@ -4,8 +4,7 @@ To be shown, it occurs in an example, or as code on a page that someone has writ
 reference does not count, because it lists everything. The modules in `effactor.compat` need tests
 but no page: they have the names of other libraries.
 
-A method that only effactor calls says `:meta private:` in its docstring, which also keeps it out of
-the reference. These tests compare words, so they cannot tell two methods of one name apart.
+These tests compare words, so they cannot tell two methods of one name apart.
 """
 
 from __future__ import annotations
@@ -67,12 +66,12 @@ def public_methods() -> Iterator[tuple[str, str]]:
         for name, member in inspect.getmembers(value):
             is_method = inspect.isroutine(member) or isinstance(member, property)
             is_foreign = any(hasattr(base, name) for base in foreign_bases)
-            if is_method and not is_foreign and is_public(name, member):
+            if is_method and not is_foreign and is_public(name):
                 yield class_name, name
 
 
-def is_public(name: str, member: object) -> bool:
-    return not name.startswith("_") and ":meta private:" not in (inspect.getdoc(member) or "")
+def is_public(name: str) -> bool:
+    return not name.startswith("_")
 
 
 def functions_of(value: object) -> Iterator[Callable[..., object]]:
@@ -85,7 +84,7 @@ def functions_of(value: object) -> Iterator[Callable[..., object]]:
         # The arguments of an error are its data, which only the library passes.
         is_constructor = name == "__init__" and not issubclass(value, BaseException)
         is_ours = str(getattr(method, "__module__", "")).startswith("effactor")
-        if is_ours and (is_constructor or is_public(name, method)):
+        if is_ours and (is_constructor or is_public(name)):
             yield method
 
 
@@ -112,6 +111,8 @@ def test_each_option_is_used(used_words: set[str]) -> None:
         for _, value in public_values()
         for function in functions_of(value)
         for parameter in inspect.signature(function).parameters.values()
-        if parameter.kind is parameter.KEYWORD_ONLY and parameter.name not in used_words
+        if parameter.kind is parameter.KEYWORD_ONLY
+        and is_public(parameter.name)
+        and parameter.name not in used_words
     ]
     assert unused == []

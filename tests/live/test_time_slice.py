@@ -34,7 +34,7 @@ class Machine:
         self._next_turn = asyncio.get_running_loop().call_soon(self._count_turn)
         world = LiveWorld()
         world.clock = lambda: self.now
-        self.system = ActorSystem(world=world)
+        self.system = ActorSystem(_world=world)
 
     def _count_turn(self) -> None:
         self.turn += 1

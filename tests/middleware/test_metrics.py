@@ -224,7 +224,7 @@ async def test_a_figure_that_cannot_be_read_is_left_out_with_one_warning(
         async with system.messages(Subscription(topic("t", int), group="g")):
             await meters.until("group.lag", {"s t g": 0})
             with monkeypatch.context() as patch:
-                patch.setattr(type(broker), "group", lost)
+                patch.setattr(type(broker._backend), "group", lost)
                 await meters.until("group.lag", {})
             await meters.until("group.lag", {"s t g": 0})
     assert caplog.messages == ["cannot read the metric effactor.group.lag: ConnectionError()"]

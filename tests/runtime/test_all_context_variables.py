@@ -322,9 +322,9 @@ def test_a_publication_that_has_waited_has_nothing_of_who_lets_it_in(world: Worl
 
     async def body(system: ActorSystem) -> None:
         ref = await system.spawn(Reader)
-        publication = broker.prepare(NEWS, "note", None)
+        publication = broker._backend.prepare(NEWS, "note", None)
         with bound(USER, "ada"):
-            broker.accept(*publication)
+            broker._backend.accept(*publication)
         await asyncio.sleep(2)
         assert await ref.ask("log") == ["nobody", "nobody", "nobody"]
 

@@ -90,7 +90,7 @@ async def test_the_rest_of_a_slice_is_not_added_to_the_next_turn_of_the_loop() -
 
     world = LiveWorld()
     world.clock = lambda: milliseconds.total() / 1000
-    async with ActorSystem(world=world) as system:
+    async with ActorSystem(_world=world) as system:
         worker = await system.spawn(Worker)
         await worker.ask(Job(compute))
         await asyncio.sleep(0)

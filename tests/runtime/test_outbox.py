@@ -563,7 +563,7 @@ async def test_a_broker_that_is_away_gets_the_message_later() -> None:
     async with ActorSystem(store=BANK, broker=broker) as system:
         nameless = await system.spawn(lambda: Receiver(got))
         await system.run_free(free_subscribe(NEWS, nameless))
-        with mock.patch.object(broker, "publish", side_effect=TimeoutError):
+        with mock.patch.object(broker._backend, "publish", side_effect=TimeoutError):
             await system.ask(SENDER, Act(lambda: free_publish(NEWS, "a")))
             await asyncio.sleep(900)
         await delivered(system)
@@ -610,7 +610,7 @@ async def test_the_next_process_finds_the_topic_in_the_module_of_the_sender() ->
         got = await receiver(listener)
         await listener.run_free(free_subscribe(NEWS, INBOX))
         failing: Any = MemoryBroker()
-        failing.publish = mock.Mock(side_effect=TimeoutError)
+        failing._backend.publish = mock.Mock(side_effect=TimeoutError)
         async with ActorSystem(store="other.db", broker=failing) as system:
             await system.ask(SENDER, Act(lambda: free_publish(NEWS, "a")))
         async with ActorSystem(store="other.db", broker=broker) as system:
@@ -829,7 +829,7 @@ async def test_a_publish_from_memory_is_awaited_at_shutdown_or_becomes_a_dead_le
 
     # The outbox stores no message for the broker of another system.
     broker = MemoryBroker()
-    with mock.patch.object(broker, "publish", publish_slowly):
+    with mock.patch.object(broker._backend, "publish", publish_slowly):
         async with ActorSystem("other", broker=broker) as other:
             async with ActorSystem(store=BANK) as system:
                 await system.ask(SENDER, Act(lambda: other.publish(NEWS, "hello")))

@@ -12,8 +12,8 @@ from effactor.topics._changelog import Changelog
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-    from effactor.topics import Broker, Subscription
-    from effactor.topics._broker import Batch, Output
+    from effactor.topics import Subscription
+    from effactor.topics._broker import Batch, BrokerBackend, Output
     from effactor.topics._changelog import ChangelogPage
 
 
@@ -36,8 +36,8 @@ class HeldCommits:
         self.is_holding = False
         self._group = group
         self._members: list[_HeldMember] = []
-        self._join = broker.join
-        broker.join = self._join_held
+        self._join = broker._backend.join
+        broker._backend.join = self._join_held
 
     def _join_held(self, subscription: Subscription[Any], wake: Any, **options: Any) -> Any:
         member = self._join(subscription, wake, **options)
@@ -120,7 +120,7 @@ class _HeldMember:
         self.member.leave(is_tried=is_tried)
 
 
-async def stored_entries(broker: Broker, changelog: str) -> dict[str, bytes]:
+async def stored_entries(broker: BrokerBackend, changelog: str) -> dict[str, bytes]:
     """Return what a broker keeps of the values of a table, also those that have expired."""
     partitions = await broker.open_changelog(Changelog(changelog, 1), creates=False)
     entries: dict[str, bytes | None] = {}

@@ -255,8 +255,8 @@ async def test_reading_a_key_does_not_add_it_and_a_removed_one_is_gone(world: Wo
     async with app:
         await books.ask("fill")
         await books.ask("change")
-    assert await stored_entries(broker, "bank-sums-changelog") == {"a": b"7"}
-    assert sorted(await stored_entries(broker, "bank-lists-changelog")) == ["a", "b"]
+    assert await stored_entries(broker._backend, "bank-sums-changelog") == {"a": b"7"}
+    assert sorted(await stored_entries(broker._backend, "bank-lists-changelog")) == ["a", "b"]
 
 
 def test_a_change_of_windows_changes_each_of_them(world: World) -> None:

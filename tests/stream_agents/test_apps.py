@@ -124,7 +124,8 @@ def test_whoever_leaves_a_loop_leaves_its_group(world: World) -> None:
             tasks = [asyncio.create_task(breaks()), asyncio.create_task(takes())]
             await asyncio.sleep(0.1)
             members = [
-                broker.members("numbers", f"topics-{group}") for group in ("breaks", "takes")
+                broker._backend.members("numbers", f"topics-{group}")
+                for group in ("breaks", "takes")
             ]
             await topic.send(value=1)
             await asyncio.wait(tasks)
@@ -132,7 +133,10 @@ def test_whoever_leaves_a_loop_leaves_its_group(world: World) -> None:
             return (
                 got,
                 members,
-                [broker.members("numbers", f"topics-{group}") for group in ("breaks", "takes")],
+                [
+                    broker._backend.members("numbers", f"topics-{group}")
+                    for group in ("breaks", "takes")
+                ],
             )
 
     assert world.run(body) == ([1, 1], [1, 1], [0, 0])

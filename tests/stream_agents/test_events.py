@@ -361,7 +361,9 @@ def test_no_event_that_cannot_be_read_comes_again(world: World) -> None:
             await wrong.topic("numbers", value_type=str).send(value="one")
             await asyncio.sleep(1)
             await wrong.stop()
-            return list(broker.unacknowledged()), len(right.connected().actor_system.dead_letters)
+            return list(broker._backend.unacknowledged()), len(
+                right.connected().actor_system.dead_letters
+            )
 
     assert world.run(body) == ([], 1)
 

@@ -685,7 +685,7 @@ def test_a_kept_event_that_cannot_be_decoded_ends_the_agent_and_stays(run: Run) 
 def test_offsets_that_were_reset_are_noticed_on_each_side(in_memory: Run, side: str) -> None:
     async def scenario(shop: Shop) -> None:
         # This group keeps the events in the topic.
-        shop.broker.begin(Subscription(getattr(shop, side).parts[0], "archive"))
+        shop.broker._backend.begin(Subscription(getattr(shop, side).parts[0], "archive"))
         await shop.order(1, "a", 0)
         await shop.pay(2, "a", 0)
         async with plain_worker(shop):

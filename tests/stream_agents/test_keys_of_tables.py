@@ -278,8 +278,8 @@ def test_only_the_last_change_of_a_key_in_an_acknowledgement_reaches_the_changel
             return True
 
         changelog = Changelog("shop-sums-changelog", 1)
-        await broker.open_changelog(changelog)
-        following = asyncio.create_task(broker.follow(changelog, receive))
+        await broker._backend.open_changelog(changelog)
+        following = asyncio.create_task(broker._backend.follow(changelog, receive))
         for _number in range(5):
             await add.cast(1)
         async with app:

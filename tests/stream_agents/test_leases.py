@@ -39,7 +39,7 @@ async def test_a_list_whose_lease_ends_while_it_is_collected_counts_once(world: 
     async with worker(2) as slow:
         await slow.agents["reads"].cast("a")
         await asyncio.sleep(1)
-        rules: Any = broker._logs["in"].groups[slow.agents["reads"].group].rules
+        rules: Any = broker._backend._logs["in"].groups[slow.agents["reads"].group].rules
         rules._partitions[0].until = 0  # its lease ends while "a" is in a list
         async with worker(1):
             await asyncio.sleep(0.5)
@@ -79,7 +79,7 @@ async def test_a_replay_is_noticed_after_a_dead_letter_was_sent_again(world: Wor
                 counts[key] += 1
 
         async with app:
-            broker.begin(Subscription(count.topic.parts[0], "keeps the events"))
+            broker._backend.begin(Subscription(count.topic.parts[0], "keeps the events"))
             await count.cast("a")
             await count.cast("b")
             await asyncio.sleep(1)
@@ -157,7 +157,7 @@ async def test_a_paused_partition_is_not_read_further(world: World) -> None:
         await asyncio.sleep(1)
         await reads.cast(1)
         await asyncio.sleep(1)
-        assert broker._logs["in"].groups[reads.group].rules._partitions[0].taken == 1
+        assert broker._backend._logs["in"].groups[reads.group].rules._partitions[0].taken == 1
         is_mended = True
         await eventually(handled.copy, [0, 1])
 
@@ -203,10 +203,10 @@ async def test_the_events_of_an_ended_lease_send_nothing_and_no_more_of_them_beg
 async def test_a_former_owner_of_a_partition_commits_nothing(world: World) -> None:
     broker = MemoryBroker()
     subscription = Subscription(topic("in", str, partitions=1), "reads")
-    former = broker.join(subscription, lambda: None)
-    present = broker.join(subscription, lambda: None)
+    former = broker._backend.join(subscription, lambda: None)
+    present = broker._backend.join(subscription, lambda: None)
     epoch = former.assignment()[0]
-    broker.publish(topic("in", str, partitions=1), "a", None, None)
+    broker._backend.publish(topic("in", str, partitions=1), "a", None, None)
     assert present.take() is not None
     stored: list[bool] = []
     former.commit(0, epoch, [Output(lambda: None, stored.append)])
@@ -260,7 +260,7 @@ async def test_a_partition_whose_lease_ends_in_a_pause_is_read_when_it_returns(
         await reads.cast("good", partition=0)
         await reads.cast("bad", partition=1)
         await asyncio.sleep(0.001)
-        other = broker.join(Subscription(reads.topic.parts[0], reads.group), lambda: None)
+        other = broker._backend.join(Subscription(reads.topic.parts[0], reads.group), lambda: None)
         await asyncio.sleep(1)
         other.leave()
         await eventually(handled.copy, ["good", "bad"])

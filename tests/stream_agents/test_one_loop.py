@@ -427,13 +427,13 @@ async def test_a_stop_ends_a_start(world: World, monkeypatch: pytest.MonkeyPatch
         if bank.app.connected().instances:
             await asyncio.Event().wait()
 
-    monkeypatch.setattr(broker, "start", start_slowly)
+    monkeypatch.setattr(broker._backend, "start", start_slowly)
     starting = asyncio.create_task(bank.app.start())
-    await until(lambda: broker.members(bank.topic.name, "shop-bank"))
+    await until(lambda: broker._backend.members(bank.topic.name, "shop-bank"))
     await bank.app.stop()
     with pytest.raises(ActorStopped, match="before it had started"):
         await starting
-    assert not broker.members(bank.topic.name, "shop-bank")
+    assert not broker._backend.members(bank.topic.name, "shop-bank")
 
 
 # ---------------------------------------------------------------- what is refused
@@ -567,7 +567,7 @@ async def test_a_batch_makes_one_record_for_each_key_and_a_failed_event_is_undon
     world: World, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     broker = MemoryBroker()
-    prepare_entry = broker.prepare_entry
+    prepare_entry = broker._backend.prepare_entry
     records: list[bytes | None] = []
 
     def recording(changelog: Any, partition: int, position: Any, key: str, data: Any) -> Any:
@@ -581,7 +581,7 @@ async def test_a_batch_makes_one_record_for_each_key_and_a_failed_event_is_undon
         await bank.app.start()
         await bank.expect(*[1] * 70)
 
-    monkeypatch.setattr(broker, "prepare_entry", recording)
+    monkeypatch.setattr(broker._backend, "prepare_entry", recording)
     await Deployment(lambda: broker).run(scenario)
     assert records == [b"50", b"70"]
 
@@ -591,14 +591,14 @@ async def test_an_entry_that_is_too_large_fails_its_event_and_not_its_batch(
     world: World, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     broker = MemoryBroker()
-    prepare_entry = broker.prepare_entry
+    prepare_entry = broker._backend.prepare_entry
 
     def limited(changelog: Any, partition: int, position: Any, key: str, data: Any) -> Any:
         if len(data) > 1000:
             raise Unencodable(data, "it is too large")
         return prepare_entry(changelog, partition, position, key, data)
 
-    monkeypatch.setattr(broker, "prepare_entry", limited)
+    monkeypatch.setattr(broker._backend, "prepare_entry", limited)
     app = App("shop", broker=broker)
     texts = app.Table("texts", default=str)
 

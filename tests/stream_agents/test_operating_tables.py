@@ -16,6 +16,7 @@ from effactor.stream_agents import StreamT, tumbling
 from effactor.streams import received
 from effactor.topics import Subscription
 from effactor.topics._changelog import Changelog
+from effactor_interpreters.brokers.memory import MemoryBackend
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -85,7 +86,7 @@ def run(scenario: Callable[[Deployment, MemoryBroker], Awaitable[None]]) -> None
 
 
 def keep_orders(version: Version, broker: MemoryBroker) -> None:
-    broker.begin(Subscription(version.orders.parts[0], "keeps the events"))
+    broker._backend.begin(Subscription(version.orders.parts[0], "keeps the events"))
 
 
 @pytest.mark.parametrize(("old", "new"), [(None, "key"), ("key", None), ("key", "customer")])
@@ -167,8 +168,8 @@ def test_a_changelog_that_was_created_again_under_a_running_worker_is_refused() 
         running = Version(deployment)
         async with running.app:
             await running.send()
-            broker._changelogs.clear()
-            await broker.open_changelog(Changelog(CHANGELOG, 3))
+            broker._backend._changelogs.clear()
+            await broker._backend.open_changelog(Changelog(CHANGELOG, 3))
             await running.send()
         assert "has lost its values" in await Version(deployment).refusal()
         with pytest.raises(LookupError, match="lacks its start"):
@@ -184,7 +185,7 @@ def test_a_changelog_that_may_not_be_created_is_not_called_lost(
         raise LookupError(f"create {changelog.name} yourself" if creates else "it is missing")
 
     async def scenario(deployment: Deployment, _: MemoryBroker) -> None:
-        monkeypatch.setattr(MemoryBroker, "open_changelog", refuse)  # as Kafka with creates=False
+        monkeypatch.setattr(MemoryBackend, "open_changelog", refuse)  # as Kafka with creates=False
         reason = await Version(deployment).refusal()
         assert reason.endswith("has ended: create shop-counts-changelog yourself")
 
@@ -197,7 +198,7 @@ def test_a_changelog_that_got_more_partitions_is_refused(monkeypatch: pytest.Mon
 
     async def scenario(deployment: Deployment, broker: MemoryBroker) -> None:
         await Version(deployment).count()
-        monkeypatch.setattr(type(broker), "open_changelog", six_partitions)
+        monkeypatch.setattr(type(broker._backend), "open_changelog", six_partitions)
         with pytest.raises(LookupError, match="has 6 partitions, but its keys are in 3"):
             await Version(deployment, "key").app.start()
 

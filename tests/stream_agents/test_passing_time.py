@@ -360,7 +360,7 @@ async def test_an_expired_key_stays_gone_if_its_removal_is_refused(world: World)
         assert await app.agents["count"].ask("?", key="a") == ["b"]
         await asyncio.sleep(1.5)
         assert await visits.snapshot() == {"b": 1}
-        assert list(await stored_entries(commits.broker, "site-visits-changelog")) == ["b"]
+        assert list(await stored_entries(commits.broker._backend, "site-visits-changelog")) == ["b"]
 
 
 # ------------------------------------------------------------ expiry
@@ -399,7 +399,7 @@ async def test_a_key_that_is_not_changed_expires(world: World) -> None:
         assert await visits.snapshot() == {"a": 2}
         assert await count.ask("?", key="b") == ["a"]
         await asyncio.sleep(2)
-        assert list(await stored_entries(broker, "site-visits-changelog")) == ["a"]
+        assert list(await stored_entries(broker._backend, "site-visits-changelog")) == ["a"]
         await count.ask("b", key="b")
         await asyncio.sleep(0.1)
         assert await visits.snapshot() == {"a": 2, "b": 1}
@@ -420,7 +420,7 @@ async def test_keys_that_are_older_than_the_option_expire_although_workers_resta
         assert await visits.snapshot() == {"a": 1}
     async with app:
         await asyncio.sleep(5)
-        assert await stored_entries(broker, "site-visits-changelog") == {}
+        assert await stored_entries(broker._backend, "site-visits-changelog") == {}
 
 
 @simulated

@@ -20,11 +20,12 @@ from effactor.errors import Undecodable
 from effactor.stream_agents import App, StreamT
 from effactor.stream_agents._tables import registry
 from effactor.topics import Subscription
+from effactor_interpreters.brokers.kafka.broker import KafkaBackend
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator
 
-    from effactor.topics import Broker
+    from effactor.topics._broker import BrokerBackend
 
 KEYS = "abcdefgh"
 
@@ -34,7 +35,7 @@ def deploy(request: pytest.FixtureRequest) -> Deploy:
     return deployments.deploy(request)
 
 
-def broker_of(app: App) -> Broker:
+def broker_of(app: App) -> BrokerBackend:
     return app.connected().system.groups.broker
 
 
@@ -267,7 +268,7 @@ def test_a_worker_whose_group_by_differs_ends_until_the_others_have_stopped(
 
 async def expire_offsets(worker: Worker) -> None:
     broker = broker_of(worker.app)
-    if isinstance(broker, KafkaBroker):  # whose `remove_group` refuses a group of several topics
+    if isinstance(broker, KafkaBackend):  # whose `remove_group` refuses a group of several topics
         await broker._connection.admin.delete_group(worker.agent.group)
     else:
         await broker.remove_group(worker.orders.name, worker.agent.group)

@@ -17,11 +17,12 @@ from typing_extensions import override
 from waiting import eventually
 from worlds import in_one_of_each
 
-from effactor.brokers import MemoryBroker
 from effactor.interpreters import trace_messages
 from effactor.stream_agents import StreamT
 from effactor.topics import Broker, Subscription, topic
+from effactor.topics._broker import BrokerBackend
 from effactor.topics._changelog import Changelog, ChangelogPage
+from effactor_interpreters.brokers.memory import MemoryBackend
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping, Sequence
@@ -33,7 +34,7 @@ if TYPE_CHECKING:
 pytestmark = in_one_of_each
 
 
-class Server(Broker):
+class Server(BrokerBackend):
     """A broker in memory that restores in slow pages, has positions, and fails on request.
 
     Attributes:
@@ -44,7 +45,7 @@ class Server(Broker):
     """
 
     def __init__(self) -> None:
-        self.memory = MemoryBroker()
+        self.memory = MemoryBackend()
         self.restores: list[dict[int, Any]] = []
         self.errors: list[Exception] = []
         self.refusals = 0
@@ -179,7 +180,7 @@ def run(world: World, scenario: Callable[[Server, Deployment], Awaitable[None]])
         await scenario(server, deployment)
 
     server = Server()
-    world.run(lambda _: Deployment(lambda: server).run(prepared))
+    world.run(lambda _: Deployment(lambda: Broker(server)).run(prepared))
 
 
 def test_a_restore_that_is_cut_off_begins_anew_while_events_wait(world: World) -> None:

@@ -159,7 +159,9 @@ def test_a_source_whose_worker_hangs_is_not_idle() -> None:
         async with site.app:
             await asyncio.sleep(1)
         await site.topics[0].send(value=View("a", 0), partition=0)
-        hangs = broker.join(Subscription(site.topics[0].parts[0], "site-count", lease=600), print)
+        hangs = broker._backend.join(
+            Subscription(site.topics[0].parts[0], "site-count", lease=600), print
+        )
         assert hangs.take()
         async with site.app:
             for second in (1, 100, 200):
@@ -376,7 +378,7 @@ def test_windows_close_at_their_end_also_those_of_other_keys_and_after_a_restart
             assert await views.snapshot() == {"a": {EPOCH: 2}, "b": {EPOCH: 1}}
             await count.ask(60, key="c")
             assert await count.ask(None, key="a") == {"pages": ["c"], "size": 1, "is_there": False}
-        stored = await stored_entries(broker, "site-views-windows-changelog")
+        stored = await stored_entries(broker._backend, "site-views-windows-changelog")
         assert list(stored) == ["1970-01-01T00:01:00.000000+00:00/c"]
 
     simulated(body)
@@ -508,7 +510,7 @@ def test_keys_and_windows_continue_when_group_by_is_added() -> None:
     async def body() -> None:
         await run("abcde", 1, is_grouped=False)  # "e" has a partition of its own
         assert await run("abcd", 70, is_grouped=True) == {"a": 2, "b": 2, "c": 2, "d": 2, "e": 1}
-        assert await stored_entries(broker, "site-recent-changelog") == {}
+        assert await stored_entries(broker._backend, "site-recent-changelog") == {}
 
     simulated(body)
     totals = sorted((page, count) for page, _, count in closed)

@@ -301,7 +301,7 @@ async def shop_with(data: bytes, value_type: Any, new: Any) -> tuple[App, Memory
 
     async with app:
         await uses.ask("assign")
-    store = broker.prepare_entry(CHANGELOG, 0, None, "a", data)
+    store = broker._backend.prepare_entry(CHANGELOG, 0, None, "a", data)
     store()
     return app, broker
 
@@ -333,7 +333,7 @@ async def test_a_value_that_is_not_read_whole_ends_the_agent_and_is_kept(
     async with app:
         with pytest.raises(ActorStopped, match=f"table 'values'.*{reason}"):
             await app.agents["uses"].ask(step)
-    assert await stored_entries(broker, CHANGELOG.name) == {"a": data}
+    assert await stored_entries(broker._backend, CHANGELOG.name) == {"a": data}
     assert await broker.dead_letters() == []
 
 
@@ -343,4 +343,6 @@ async def test_a_value_is_replaced_if_its_unknown_fields_are_empty(world: World)
     app, broker = await shop_with(data, Cart, Cart([Line("tea")]))
     async with app:
         await app.agents["uses"].ask("assign")
-    assert await stored_entries(broker, CHANGELOG.name) == {"a": b'{"lines":[{"item":"tea"}]}'}
+    assert await stored_entries(broker._backend, CHANGELOG.name) == {
+        "a": b'{"lines":[{"item":"tea"}]}'
+    }

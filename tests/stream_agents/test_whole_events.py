@@ -261,13 +261,13 @@ async def test_lists_count_once_wherever_their_worker_is_killed(world: World, li
     audit, (first, _), (second, counts) = App("audit", broker=broker), worker(5), worker(3)
     _, heard = hearing(audit)
     async with audit:
-        join, left = broker.join, [lives]
-        broker.join = lambda *how, **more: Dying(join(*how, **more), left)  # pyright: ignore[reportUnknownLambdaType]
+        join, left = broker._backend.join, [lives]
+        broker._backend.join = lambda *how, **more: Dying(join(*how, **more), left)  # pyright: ignore[reportUnknownLambdaType]
         async with first:
             for word in "ad" * 6:  # one in each partition
                 await first.agents["counts"].cast(word, key=word)
                 await asyncio.sleep(0.01)
-        broker.join = join
+        broker._backend.join = join
         async with second:
             await asyncio.sleep(10)
             assert await counts.snapshot() == {"a": 6, "d": 6}

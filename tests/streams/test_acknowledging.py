@@ -86,7 +86,7 @@ def run(world: World, pipeline: Pipeline, *, fails_at: int | None) -> tuple[set[
             items: list[int] = [item] if isinstance(item, int) else item
             found = set(items)
             for _ in range(2):
-                assert found <= {message for _, message in broker.unacknowledged()}
+                assert found <= {message for _, message in broker._backend.unacknowledged()}
                 await asyncio.sleep(0.1)
             if fails_at in found:
                 raise ZeroDivisionError
@@ -196,7 +196,7 @@ def test_a_loop_that_waits_has_acknowledged_what_it_left_out(
             for number in range(50, 60):
                 await system.publish(numbers, number)
             await asyncio.sleep(1)
-            left = list(broker.unacknowledged())
+            left = list(broker._backend.unacknowledged())
             reading.cancel()
             return left
 

@@ -6,9 +6,9 @@ from typing import TYPE_CHECKING
 
 from worlds import in_one_world
 
-from effactor.brokers import MemoryBroker
 from effactor.topics import Subscription, topic
 from effactor.topics._broker import Batch, Member, Output
+from effactor_interpreters.brokers.memory import MemoryBackend
 from effactor_interpreters.runtime.topics.lanes import Lanes
 
 if TYPE_CHECKING:
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 numbers = topic("numbers", int)
 
 
-def two_lanes(broker: MemoryBroker, published: int) -> tuple[Member, Member]:
+def two_lanes(broker: MemoryBackend, published: int) -> tuple[Member, Member]:
     lanes = Lanes(broker, Subscription(numbers, "readers"))
     first = lanes.join(lambda: None)
     second = lanes.join(lambda: None)
@@ -34,7 +34,7 @@ def take(lane: Member) -> Batch:
 
 @in_one_world
 async def test_lanes_read_only_so_far_beyond_a_slow_message(world: World) -> None:
-    slow, quick = two_lanes(MemoryBroker(), 2000)
+    slow, quick = two_lanes(MemoryBackend(), 2000)
     first = take(slow)
     handled = 0
     while (batch := quick.take()) is not None:
@@ -47,7 +47,7 @@ async def test_lanes_read_only_so_far_beyond_a_slow_message(world: World) -> Non
 
 @in_one_world
 async def test_the_message_of_a_lane_that_leaves_goes_to_another(world: World) -> None:
-    first, second = two_lanes(MemoryBroker(), 2)
+    first, second = two_lanes(MemoryBackend(), 2)
     take(first)
     first.leave()
     assert [take(second).offset_of(0) for _ in range(2)] == [0, 1]
@@ -55,7 +55,7 @@ async def test_the_message_of_a_lane_that_leaves_goes_to_another(world: World) -
 
 @in_one_world
 async def test_what_lanes_have_left_is_not_stored_and_its_first_comes_alone(world: World) -> None:
-    broker = MemoryBroker()
+    broker = MemoryBackend()
     stored = list[bool]()
     first, second = two_lanes(broker, 2)
     take(first)

@@ -1,6 +1,6 @@
 """Brokers, which carry published messages.
 
-Each broker implements the interface `effactor.topics.Broker`.
+Each broker is a public `Broker` with an internal `BrokerBackend`, which does the work.
 
 * `memory`: `MemoryBroker`, the default broker; stores messages for consumer groups and handles full
   topics

@@ -15,9 +15,10 @@ from effactor.brokers import MemoryBroker
 from effactor.errors import ActorStopped, AskTimeout, MessageDropped
 from effactor.stream_agents import App, Record, StreamT, tumbling
 from effactor.topics import Broker
-from effactor.topics._broker import Output
+from effactor.topics._broker import BrokerBackend, Output
 from effactor.topics._changelog import Changelog, ChangelogPage, ReceivePage
 from effactor.topics._metadata import NO_METADATA, MessageMetadata
+from effactor_interpreters.brokers.memory import MemoryBackend
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
@@ -56,7 +57,7 @@ class Bank:
     def __init__(self, play: Play, *, loses: float) -> None:
         self.play = play
         self.loses = loses
-        self.broker = MemoryBroker()
+        self.broker = MemoryBackend()
         self.is_server = play.chance(0.3)  # then each message takes a moment
         self.partitions = play.random.randint(1, 3)
         self.numbers: list[list[int]] = [[], [], []]  # of the deals in each partition
@@ -187,7 +188,7 @@ class Bank:
             worker.line.end()
 
 
-async def all_handled(broker: MemoryBroker, play: Play) -> None:
+async def all_handled(broker: MemoryBackend, play: Play) -> None:
     """Wait until all events have been handled."""
     for _ in range(50):
         if not [*broker.unacknowledged()]:
@@ -204,7 +205,7 @@ class Worker:
         self.bank = bank
         self.runs = True
         self.line = Line(bank)
-        self.app = app = App("bank", broker=self.line)
+        self.app = app = App("bank", broker=Broker(self.line))
         deals = app.topic("deals", value_type=Deal, partitions=bank.partitions)
         windows = tumbling(SIZE, time="at", late=LATE)
         self.sums = app.Table("sums", default=int)
@@ -257,7 +258,7 @@ class Worker:
         await self.stop(0)
 
 
-class Line(Broker):
+class Line(BrokerBackend):
     """Connects a worker with the broker, until it crashes.
 
     Acknowledgements may be late, members may lose their sessions, and restores may fail midway.
@@ -544,7 +545,7 @@ async def joins_of_topics(play: Play) -> None:
 
 async def events_on_their_way(play: Play) -> None:
     """Events fail in steps, go through other topics, and are handled several at once."""
-    broker = MemoryBroker()
+    broker = MemoryBackend()
     partitions, sends = play.random.randint(1, 3), play.random.choice(["group_by", "through"])
     size = play.random.randint(1, 3)
     sums, latest, attempts = Counter[str](), Counter[str](), Counter[int]()
@@ -552,7 +553,7 @@ async def events_on_their_way(play: Play) -> None:
     tables: list[Any] = []
 
     def worker() -> App:
-        app = App("bank", broker=broker)
+        app = App("bank", broker=Broker(broker))
         deals = app.topic("deals", value_type=Deal, partitions=partitions)
         other = app.topic("other", value_type=Deal, partitions=partitions)
         table = app.Table("sums", default=int)

@@ -13,7 +13,6 @@ from simulation.runtime.lives import DECIDER
 from simulation.runtime.messages import FAILURES
 
 from effactor import Actor, ActorSystem, Do, OneForOneStrategy, free_sleep, pool, program
-from effactor.brokers import MemoryBroker
 from effactor.faults import Faults
 from effactor.topics import (
     Broker,
@@ -25,8 +24,9 @@ from effactor.topics import (
     free_unsubscribe,
     topic,
 )
-from effactor.topics._broker import Member
+from effactor.topics._broker import BrokerBackend, Member
 from effactor.topics._metadata import NO_METADATA, MessageMetadata
+from effactor_interpreters.brokers.memory import MemoryBackend
 from effactor_interpreters.runtime.system.actor_system import system_of
 from effactor_interpreters.runtime.topics.system_topics import topics_of
 
@@ -116,13 +116,13 @@ class Record:
         return list(self.positions)[self.begins.get(group, len(self.positions)) :]
 
 
-class Watched(Broker):
+class Watched(BrokerBackend):
     """A broker in memory that checks what is acknowledged, and may lose acknowledgements."""
 
     def __init__(self, record: Record, *, loses: float) -> None:
         self.record = record
         self.loses = loses
-        self._broker = MemoryBroker(encode=record.play.chance(0.2))
+        self._broker = MemoryBackend(encode=record.play.chance(0.2))
 
     def publish(
         self,
@@ -440,7 +440,7 @@ async def topics_of_two_systems(play: Play) -> None:
     office = Office(play)
     for group in office.groups:
         await office.member(group)
-    other = ActorSystem("other", broker=office.broker)
+    other = ActorSystem("other", broker=Broker(office.broker))
     for group in office.groups:
         await office.member(group, other)
 

@@ -122,12 +122,16 @@ def _default(value: str | griffe.Expr) -> str:
     return str(value)
 
 
+def _is_private_option(parameter: griffe.Parameter) -> bool:
+    return parameter.kind is griffe.ParameterKind.keyword_only and parameter.name.startswith("_")
+
+
 def _parameters(function: griffe.Function, provisional: list[str]) -> Iterator[str]:
     kinds = griffe.ParameterKind
     stars = {kinds.var_positional: "*", kinds.var_keyword: "**"}
     previous = None
     for parameter in function.parameters:
-        if f"{parameter.name}=" in provisional:
+        if f"{parameter.name}=" in provisional or _is_private_option(parameter):
             continue
         kind = parameter.kind
         if previous is kinds.positional_only and kind is not previous:
@@ -187,7 +191,7 @@ def _is_public(owner: griffe.Class, member: griffe.Object) -> bool:
     if name.startswith("__") and name.endswith("__"):
         # griffe derives the `__init__` of a dataclass, in line 0, from the fields that we list.
         return bool(member.lineno) and not _IMPLEMENTATION.fullmatch(name)
-    if name.startswith("_") or _is_marked_private(owner, name):
+    if name.startswith("_"):
         return False
     if member.is_attribute and "property" not in member.labels and not _is_set_in_init(member):
         return True
@@ -206,12 +210,6 @@ def _needs_a_private_class(constructor: griffe.Function) -> bool:
     annotations = [each.annotation for each in constructor.parameters if each.required]
     needed = [definition(each.canonical_path) for each in annotations if _is_ours(each)]
     return any(each.is_class and each.path not in _stable_definitions() for each in needed)
-
-
-def _is_marked_private(owner: griffe.Class, name: str) -> bool:
-    """Return whether the class or a base says `:meta private:` in a docstring or comment."""
-    found = [each.members[name] for each in (owner, *owner.mro()) if name in each.members]
-    return any(":meta private:" in member.source for member in found if not member.is_alias)
 
 
 def _is_set_in_init(attribute: griffe.Attribute) -> bool:

@@ -81,7 +81,7 @@ class ChangelogEntry(NamedTuple):
 
 @final
 class Changelogs:
-    """Implements the changelog methods of `Broker` for Kafka."""
+    """Implements the changelog methods of `BrokerBackend` for Kafka."""
 
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster

@@ -12,7 +12,7 @@ from effactor_interpreters.runtime.topics.system_topics import topics_of
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Mapping, Sequence
 
-    from effactor.topics._broker import Batch, Broker, Output
+    from effactor.topics._broker import Batch, BrokerBackend, Output
     from effactor.topics._codecs import Codec, Encoded
     from effactor.topics._topic import Subscription, Topic
     from effactor_interpreters.runtime.interface.losses import Loss
@@ -139,7 +139,7 @@ class ConsumerGroups:
     def __init__(self, actor_system: ActorSystem) -> None:
         system = system_of(actor_system)
         self._subscriptions = topics_of(system)
-        self.broker: Final[Broker] = self._subscriptions.broker
+        self.broker: Final[BrokerBackend] = self._subscriptions.broker
         self.codec: Final[Codec] = encoding_of(system).codec
 
     def decode(self, codec: Codec | Topic[Any] | None, encoded: Encoded) -> Any:

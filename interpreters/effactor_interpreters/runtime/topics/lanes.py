@@ -23,7 +23,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias, final
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
 
-    from effactor.topics._broker import Batch, Broker, Member, Output
+    from effactor.topics._broker import Batch, BrokerBackend, Member, Output
     from effactor.topics._topic import Key, Subscription
 
 _MAX_WAITING: Final = 1000
@@ -88,7 +88,7 @@ class Lanes:
 
     member: Member  # valid only while at least one lane exists
 
-    def __init__(self, broker: Broker, subscription: Subscription[Any]) -> None:
+    def __init__(self, broker: BrokerBackend, subscription: Subscription[Any]) -> None:
         self.lanes: Final[list[Lane]] = []
         self.leases: Final[dict[_LeaseId, _LeasedMessages]] = {}
         self._join_group = partial(broker.join, subscription, self.wake)

@@ -1,4 +1,4 @@
-"""`PostgresBroker`: the broker of `ActorSystem(broker="postgresql://...")`. It stores nothing.
+"""`PostgresBackend`: the broker of `ActorSystem(broker="postgresql://...")`. It stores nothing.
 
 Each system has its own broker, which turns messages into the texts of a `Broadcast`. The world
 provides the `Broadcast`, so this same code runs in a simulation.
@@ -26,7 +26,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, NoReturn, final
 from typing_extensions import override
 
 from effactor._internal.arguments import import_optional
-from effactor.topics._broker import Broker
+from effactor.topics._broker import BrokerBackend
 from effactor.topics._codecs import Encoded
 from effactor.topics._metadata import NO_METADATA
 from effactor_interpreters.fibers.context_variables import context_with
@@ -71,7 +71,7 @@ class _Publication(NamedTuple):
 
 
 @final
-class PostgresBroker(Broker):
+class PostgresBackend(BrokerBackend):
     """Broadcasts the messages of one system. It is the `BroadcastOwner` of its `Broadcast`."""
 
     messaging_system = "postgresql"

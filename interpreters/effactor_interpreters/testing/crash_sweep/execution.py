@@ -230,7 +230,7 @@ class Execution:
     async def _main(self) -> None:
         subject = self._subject
         world = self._world
-        system = ActorSystem("sim", world=world)
+        system = ActorSystem("sim", _world=world)
         process = system_of(system)
         enter_system(process, is_default=True)
         stores_of(process).default_path = FILE
