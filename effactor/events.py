@@ -88,7 +88,7 @@ class MessageEvent(SystemEvent):
     @property
     def parent(self) -> int | None:
         """The span of the message that the sender was handling, or None."""
-        return self.envelope.parent_span
+        return self.envelope._parent_span
 
     @override
     def __repr__(self) -> str:

@@ -236,11 +236,8 @@ class Envelope(Protocol):
         ...
 
     @property
-    def parent_span(self) -> int | None:
-        """The span of the message that the sender was handling, or None.
-
-        :meta private:
-        """
+    def _parent_span(self) -> int | None:
+        """The span of the message that the sender was handling, or None."""
         ...
 
     @property

@@ -102,11 +102,8 @@ class Inbox(ABC):
             wake: Call it when a new item is available. Any thread may call it.
         """
 
-    def serve(self, actor: Any) -> None:  # noqa: B027 - optional
-        """Store the owner of the inbox. *actor* is the runtime's object for the actor.
-
-        :meta private:
-        """
+    def _set_owning_cell(self, actor: Any) -> None:  # noqa: B027 - optional
+        """Store the owner of the inbox. *actor* is the runtime's object for the actor."""
 
     async def connect(self) -> None:  # noqa: B027 - optional
         """Connect to the server, if `is_elsewhere` is true. An exception makes `spawn` fail."""

@@ -94,7 +94,7 @@ class SupervisorStrategy:
     """
 
     # Whether restarts are counted per supervisor, not per child.
-    shares_limit: ClassVar[bool] = True  #: :meta private:
+    _shares_limit: ClassVar[bool] = True
 
     max_restarts: int | None = None
     within_seconds: Duration = 60.0
@@ -165,7 +165,7 @@ class OneForOneStrategy(SupervisorStrategy):
 
     __slots__ = ()
 
-    shares_limit: ClassVar[bool] = False
+    _shares_limit: ClassVar[bool] = False
 
     @override
     def affected(self, failed: str, children: Iterable[str]) -> Iterable[str]:

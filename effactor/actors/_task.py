@@ -76,7 +76,7 @@ else:
 
 
 class TaskStatus(Enum):
-    """The state of a task."""
+    """The state of a task: `PENDING`, `RUNNING`, `COMPLETED`, `FAILED` or `CANCELLED`."""
 
     PENDING = "pending"
     RUNNING = "running"

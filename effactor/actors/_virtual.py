@@ -80,7 +80,7 @@ class VirtualId(NamedTuple):
         return cls(kind, _ESCAPES.sub(_unescaped, name))
 
     @classmethod
-    def from_key(cls, key: str) -> VirtualId | None:
+    def _from_key(cls, key: str) -> VirtualId | None:
         """Parse a key from a `RegistryStore`.
 
         Args:
@@ -88,8 +88,6 @@ class VirtualId(NamedTuple):
 
         Returns:
             The virtual actor's identity, or None if the key is not of the form `<class>/<id>`.
-
-        :meta private:
         """
         kind, _, id_ = key.partition("/")
         return cls(kind, id_) if kind and id_ else None

@@ -305,16 +305,10 @@ class AgentActor(Actor[Assignment[In, Out]], Generic[In, Out]):
         return (await work) if isawaitable(work) else work
 
     @staticmethod
-    def message_of(given: Any) -> Task[Any]:
+    def __effactor_message_of__(given: Any) -> Task[Any]:
         """Wrap a plain input in a task, for `self.context.traverse(inputs, Agent)`.
 
-        Args:
-            given: An input, or a task.
-
-        Returns:
-            The task.
-
-        :meta private:
+        The runtime looks for this method on the class of each actor that it gives such inputs.
         """
         return given if given.__class__ is Task else Task(given)
 

@@ -298,7 +298,7 @@ def _replay_report(target: str, run: SimulatedRun[Any], *, whole_trace: bool) ->
         )
     lines.append("")
     if whole_trace:
-        lines += run.trace.to_text().splitlines()
+        lines += run.trace._to_text().splitlines()
     else:
         marks = dict.fromkeys(run.recorded.deviating_steps, "<- differs from the default order")
         lines += [f"  {line}".rstrip() for line in sequence(run.recorded.trace, marks, ending)]

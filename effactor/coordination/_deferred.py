@@ -64,7 +64,7 @@ class Deferred(CoordinationHandle, Generic[A, X]):
 
     __slots__ = ()
 
-    KIND: ClassVar[str] = "deferred"
+    _KIND: ClassVar[str] = "deferred"
 
     def __init__(self, *, name: str | None = None) -> None:
         """Create a deferred.
@@ -117,11 +117,8 @@ class Deferred(CoordinationHandle, Generic[A, X]):
         return DeferredIsDone(self)
 
     @override
-    def empty_contents(self) -> DeferredState[Any]:
-        """Create the state of an incomplete deferred.
-
-        :meta private:
-        """
+    def _empty_contents(self) -> DeferredState[Any]:
+        """Create the state of an incomplete deferred."""
         return DeferredState()
 
     @override
@@ -137,7 +134,7 @@ class DeferredGet(InternalOperation[A_co, E_co]):
 
     @override
     def describe(self) -> str:
-        return f"get {self.deferred.describe()}"
+        return f"get {self.deferred._describe()}"
 
 
 @structure.slotted
@@ -151,8 +148,8 @@ class DeferredComplete(InternalOperation[bool]):
     def describe(self) -> str:
         outcome = self.outcome
         if isinstance(outcome, Succeeded):
-            return f"complete {self.deferred.describe()} with {quoted(outcome.value)}"
-        return f"fail {self.deferred.describe()} with {quoted(outcome.error)}"
+            return f"complete {self.deferred._describe()} with {quoted(outcome.value)}"
+        return f"fail {self.deferred._describe()} with {quoted(outcome.error)}"
 
 
 @structure.slotted
@@ -163,4 +160,4 @@ class DeferredIsDone(InternalOperation[bool]):
 
     @override
     def describe(self) -> str:
-        return f"see whether {self.deferred.describe()} is done"
+        return f"see whether {self.deferred._describe()} is done"

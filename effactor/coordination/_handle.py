@@ -25,7 +25,7 @@ class CoordinationHandle:
 
     __slots__ = ("__weakref__", "name")
 
-    KIND: ClassVar[str]
+    _KIND: ClassVar[str]
 
     def __init__(self, name: str | None) -> None:
         if name is not None and (not isinstance(name, str) or not name):  # pyright: ignore[reportUnnecessaryIsInstance]
@@ -34,16 +34,13 @@ class CoordinationHandle:
             )
         self.name: str | None = name
 
-    def empty_contents(self) -> Any:
-        """Create the initial state that an interpreter keeps for this handle.
-
-        :meta private:
-        """
+    def _empty_contents(self) -> Any:
+        """Create the initial state that an interpreter keeps for this handle."""
         raise NotImplementedError
 
-    def describe(self) -> str:
+    def _describe(self) -> str:
         """Return a description such as `queue 'jobs'`, or `a queue` if the handle has no name."""
-        return f"a {self.KIND}" if self.name is None else f"{self.KIND} {self.name!r}"
+        return f"a {self._KIND}" if self.name is None else f"{self._KIND} {self.name!r}"
 
     def __copy__(self) -> Self:
         """Return the handle itself, because handles are compared by identity."""
@@ -57,6 +54,6 @@ class CoordinationHandle:
     def __reduce__(self) -> Never:
         """Refuse pickling: the handle's state exists only in this process's interpreter."""
         raise TypeError(
-            f"cannot pickle {self.describe()}: its contents belong to the system that runs "
+            f"cannot pickle {self._describe()}: its contents belong to the system that runs "
             "the program; create it inside the program, or share the data through an actor"
         )

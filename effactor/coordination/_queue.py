@@ -161,7 +161,7 @@ class Queue(CoordinationHandle, Generic[A]):
 
     __slots__ = ("capacity", "order")
 
-    KIND: ClassVar[str] = "queue"
+    _KIND: ClassVar[str] = "queue"
 
     def __init__(
         self,
@@ -208,7 +208,7 @@ class Queue(CoordinationHandle, Generic[A]):
             raise ValueError("put: priority must not be nan")
         if priority and self.order != "priority":
             raise ValueError(
-                f"put: {self.describe()} has no priorities, got {quoted(priority)}: "
+                f"put: {self._describe()} has no priorities, got {quoted(priority)}: "
                 'create it with order="priority"'
             )
         return QueuePut(self, item, priority)
@@ -267,11 +267,8 @@ class Queue(CoordinationHandle, Generic[A]):
         return Map(QueueSize(self), not_)
 
     @override
-    def empty_contents(self) -> QueueState[Any]:
-        """Create the state of an empty queue.
-
-        :meta private:
-        """
+    def _empty_contents(self) -> QueueState[Any]:
+        """Create the state of an empty queue."""
         return QueueState(self.capacity, by_priority=self.order == "priority")
 
     @override
@@ -293,7 +290,7 @@ class QueuePut(InternalOperation[None]):
     @override
     def describe(self) -> str:
         rank = f" with priority {self.priority:g}" if self.queue.order == "priority" else ""
-        return f"put {quoted(self.item)} into {self.queue.describe()}{rank}"
+        return f"put {quoted(self.item)} into {self.queue._describe()}{rank}"
 
 
 @structure.slotted
@@ -304,7 +301,7 @@ class QueueGet(InternalOperation[A_co]):
 
     @override
     def describe(self) -> str:
-        return f"get from {self.queue.describe()}"
+        return f"get from {self.queue._describe()}"
 
 
 @structure.slotted
@@ -315,7 +312,7 @@ class QueueDone(InternalOperation[None]):
 
     @override
     def describe(self) -> str:
-        return f"finish a job of {self.queue.describe()}"
+        return f"finish a job of {self.queue._describe()}"
 
 
 @structure.slotted
@@ -326,7 +323,7 @@ class QueueJoin(InternalOperation[None]):
 
     @override
     def describe(self) -> str:
-        return f"join {self.queue.describe()}"
+        return f"join {self.queue._describe()}"
 
 
 @structure.slotted
@@ -337,7 +334,7 @@ class QueueSize(InternalOperation[int]):
 
     @override
     def describe(self) -> str:
-        return f"count the items of {self.queue.describe()}"
+        return f"count the items of {self.queue._describe()}"
 
 
 @structure.slotted

@@ -84,7 +84,7 @@ class Semaphore(CoordinationHandle):
 
     __slots__ = ("permits",)
 
-    KIND: ClassVar[str] = "semaphore"
+    _KIND: ClassVar[str] = "semaphore"
 
     def __init__(self, permits: int, *, name: str | None = None) -> None:
         """Create a semaphore.
@@ -126,7 +126,7 @@ class Semaphore(CoordinationHandle):
         if permits > self.permits:
             raise ValueError(
                 f"with_permits: permits must be at most {self.permits}, the number that "
-                f"{self.describe()} has, got {quoted(permits)}"
+                f"{self._describe()} has, got {quoted(permits)}"
             )
         return Permits(self, permits)
 
@@ -139,11 +139,8 @@ class Semaphore(CoordinationHandle):
         return SemaphoreAvailable(self)
 
     @override
-    def empty_contents(self) -> SemaphoreState[Any]:
-        """Create the state of a semaphore with all its permits available.
-
-        :meta private:
-        """
+    def _empty_contents(self) -> SemaphoreState[Any]:
+        """Create the state of a semaphore with all its permits available."""
         return SemaphoreState(self.permits)
 
     @override
@@ -156,13 +153,13 @@ class Semaphore(CoordinationHandle):
 class Permits(structure.FunctionValue):
     """The callable that `semaphore.with_permits(n)` returns. It takes the program to run."""
 
-    semaphore: Semaphore
-    permits: int
+    _semaphore: Semaphore
+    _permits: int
 
     def __call__(self, program: Program[A, E, F]) -> Program[A, E, F]:
         """Hold the permits while *program* runs."""
         program = structure.require_program("with_permits", "program", program)
-        return WithPermits(self.semaphore, self.permits, program)
+        return WithPermits(self._semaphore, self._permits, program)
 
 
 @structure.slotted
@@ -194,7 +191,7 @@ class SemaphoreAcquire(InternalOperation[None]):
 
     @override
     def describe(self) -> str:
-        return f"acquire {format_permits(self.permits)} of {self.semaphore.describe()}"
+        return f"acquire {format_permits(self.permits)} of {self.semaphore._describe()}"
 
 
 @structure.slotted
@@ -206,7 +203,7 @@ class SemaphoreRelease(InternalOperation[None]):
 
     @override
     def describe(self) -> str:
-        return f"release {format_permits(self.permits)} of {self.semaphore.describe()}"
+        return f"release {format_permits(self.permits)} of {self.semaphore._describe()}"
 
 
 @structure.slotted
@@ -217,7 +214,7 @@ class SemaphoreAvailable(InternalOperation[int]):
 
     @override
     def describe(self) -> str:
-        return f"count the permits of {self.semaphore.describe()}"
+        return f"count the permits of {self.semaphore._describe()}"
 
 
 def format_permits(permits: int) -> str:

@@ -144,8 +144,8 @@ class Faults:
         self.budget: int | None = budget
         # For each allowed fault kind, `most` has the maximum number of faults, and `actors` has the
         # allowed targets. None means no restriction.
-        self.most: dict[Kind, int | None] = {}
-        self.actors: dict[Kind, frozenset[str] | None] = {}
+        self._most: dict[Kind, int | None] = {}
+        self._actors: dict[Kind, frozenset[str] | None] = {}
         for kind in KINDS:
             self._permit(kind, permissions[kind])
         expected = "a function of the Situation, such as minority_of(group)"
@@ -159,28 +159,28 @@ class Faults:
             self.heal = tuple(path_of("Faults: heal", actor) for actor in heal)
         self.heal_after: float = float(in_seconds("Faults", "heal_after", heal_after, above=True))
         self.lasting: float = float(in_seconds("Faults", "lasting", lasting, above=True))
-        if not self.plan and not self.most:
+        if not self.plan and not self._most:
             raise ValueError(
                 "Faults: no fault is possible; set a kind, as in Faults(crash=True), or a plan"
             )
-        if self.most and self.budget == 0:
+        if self._most and self.budget == 0:
             raise ValueError(
-                f"Faults: a budget of 0 permits no {next(iter(self.most))}; use budget=1 or more"
+                f"Faults: a budget of 0 permits no {next(iter(self._most))}; use budget=1 or more"
             )
 
     def _permit(self, kind: Kind, permission: Permission) -> None:
         if permission is False:
             return
         where = f"Faults: {kind}"
-        self.most[kind] = None
-        self.actors[kind] = None
+        self._most[kind] = None
+        self._actors[kind] = None
         if permission is True:
             return
         wrong = f"{where} must be True, an integer >= 1 or actors, got {quoted(permission)}"
         if isinstance(permission, int):
             if permission < 1:
                 raise ValueError(wrong)
-            self.most[kind] = permission
+            self._most[kind] = permission
             return
         targets: Iterable[object]
         if isinstance(permission, str | ActorRef) or (
@@ -196,9 +196,9 @@ class Faults:
             raise ValueError(
                 f"{where} must not be an empty list; leave it out, or list the targets"
             )
-        self.actors[kind] = names
+        self._actors[kind] = names
 
-    def permits(self, kind: Kind, target: str) -> bool:
+    def _permits(self, kind: Kind, target: str) -> bool:
         """Return whether a kind may hit an actor, function or site.
 
         Args:
@@ -207,35 +207,28 @@ class Faults:
 
         Returns:
             Whether the kind is enabled and *target* is among its allowed targets.
-
-        :meta private:
         """
-        actors = self.actors.get(kind, ())
+        actors = self._actors.get(kind, ())
         return actors is None or target in actors
 
-    def without_choice(self) -> Faults | None:
-        """Return a copy with only the planned faults and `heal`; None if there is neither.
-
-        :meta private:
-        """
+    def _without_choice(self) -> Faults | None:
+        """Return a copy with only the planned faults and `heal`; None if there is neither."""
         if not self.plan and self.heal is None:
             return None
         only_planned = copy(self)
         only_planned.budget = 0
-        only_planned.most = {}
-        only_planned.actors = {}
+        only_planned._most = {}
+        only_planned._actors = {}
         return only_planned
 
-    def in_words(self) -> str:
+    def _in_words(self) -> str:
         """Describe the number of possible and planned faults.
 
         Returns:
             Text such as `at most 2 recoverable faults, 1 planned fault`.
-
-        :meta private:
         """
         parts: list[str] = []
-        if self.most:
+        if self._most:
             recoverable = "" if self.recoverable is None else "recoverable "
             plural = "" if self.budget == 1 else "s"
             amount = "any number of" if self.budget is None else f"at most {self.budget}"
@@ -247,7 +240,7 @@ class Faults:
             parts.append("healed in the end")
         return ", ".join(parts)
 
-    def hits(self, kind: str) -> tuple[str, ...]:
+    def _hits(self, kind: str) -> tuple[str, ...]:
         """List the targets to which a kind is restricted, by path or name.
 
         Args:
@@ -255,11 +248,9 @@ class Faults:
 
         Returns:
             The targets in order; empty if all are possible.
-
-        :meta private:
         """
         planned = {fault.target for fault in self.plan if fault.kind == kind}
-        targets_by_kind = {str(name): targets for name, targets in self.actors.items()}
+        targets_by_kind = {str(name): targets for name, targets in self._actors.items()}
         permitted = targets_by_kind.get(kind, frozenset())
         # Return `()`, meaning any actor, if the kind is unrestricted or a network partition is
         # planned. A partition affects more actors than its `target`, which only triggers it.
@@ -275,13 +266,13 @@ class Faults:
 
     @override
     def __hash__(self) -> int:
-        return hash((self.budget, frozenset(self.most.items()), self.plan, self.heal))
+        return hash((self.budget, frozenset(self._most.items()), self.plan, self.heal))
 
     @override
     def __repr__(self) -> str:
         parts = [f"budget={self.budget}"]
-        for kind, most in self.most.items():
-            actors = self.actors[kind]
+        for kind, most in self._most.items():
+            actors = self._actors[kind]
             if actors is not None:
                 parts.append(f"{kind}={tuple(sorted(actors))!r}")
             elif most is not None:

@@ -125,8 +125,8 @@ class RetryMiddleware(Middleware):
     async def _attempts(self, ctx: MiddlewareContext, message: object, next_fn: Next) -> object:
         clock = asyncio.get_running_loop().time
         # A reading of the clock costs a simulated test its claim to have tried all schedules.
-        begun = clock() if self._schedule.needs_time else 0.0
-        state = self._schedule.begin()
+        begun = clock() if self._schedule._needs_time else 0.0
+        state = self._schedule._begin()
         while True:
             try:
                 return await next_fn(ctx, message)
@@ -139,8 +139,8 @@ class RetryMiddleware(Middleware):
                 if ctx.streamed:
                     raise  # a retry would stream the same items to the sender again
                 # `random.random` is looked up at each call, because a simulation replaces it.
-                chance = random.random() if self._schedule.needs_chance else 0.0
-                decision = self._schedule.decide(state, error, clock() - begun, chance)
+                chance = random.random() if self._schedule._needs_chance else 0.0
+                decision = self._schedule._decide(state, error, clock() - begun, chance)
                 if decision is None or _is_past_deadline(ctx, clock() + decision.delay):
                     raise
             state = decision.state

@@ -38,12 +38,12 @@ class Recovering(Generic[E, B, E2, F2]):
 class Catching(Generic[E]):
     """The callable that `catch(Error)` returns. It takes the handler."""
 
-    classes: tuple[type[E], ...]
+    _classes: tuple[type[E], ...]
 
     def __call__(self, handler: Callable[[E], Program[B, E2, F2]]) -> Recovering[E, B, E2, F2]:
         """Return a function that wraps a program, so that *handler* recovers from its failures."""
         structure.require_function("catch", "handler", handler, "a program")
-        return Recovering(self.classes, handler)
+        return Recovering(self._classes, handler)
 
 
 # Each class gets its own parameter, because with `*errors` mypy would infer a common base class

@@ -127,7 +127,7 @@ class Handling(structure.FunctionValue, Generic[F_contra, E_co, G_co]):
     create handlers.
     """
 
-    table: Table
+    _table: Table
 
     def __handling__(self) -> tuple[F_contra, E_co, G_co]:
         """Carry the types for type checkers. It is never called."""
@@ -148,15 +148,15 @@ class Handling(structure.FunctionValue, Generic[F_contra, E_co, G_co]):
         Returns:
             The program with the handler installed.
         """
-        return Handle(structure.require_program("handle", "program", program), self.table)
+        return Handle(structure.require_program("handle", "program", program), self._table)
 
 
 @structure.slotted
 class HandlerBuilder(Generic[F, R]):
     """The callable that `handle(Effect)` and `on(Effect)` return. It takes the handler function."""
 
-    where: str
-    effect: type[Any]
+    _where: str
+    _effect: type[Any]
 
     # These overloads overlap, because the result type `R` could itself be a program. Type checkers
     # use the first match.
@@ -178,8 +178,8 @@ class HandlerBuilder(Generic[F, R]):
         Raises:
             TypeError: If *function* cannot be called, or is asynchronous.
         """
-        _check_function(self.where, self.effect, function)
-        return Handling(((self.effect, function),))
+        _check_function(self._where, self._effect, function)
+        return Handling(((self._effect, function),))
 
 
 def _check_function(where: str, effect: type[Any], function: Any) -> None:
@@ -350,7 +350,7 @@ def handle(*entries: Any) -> Any:
         )
     table: dict[type[Any], Callable[[Any], Any]] = {}
     for number, entry in enumerate(entries, start=1):
-        for effect, function in _checked_entry(number, entry).table:
+        for effect, function in _checked_entry(number, entry)._table:
             table[effect] = _function_to_store(table, effect, function)
     level: Handling[Any, Any, Any] = Handling(tuple(table.items()))
     return level
@@ -375,7 +375,7 @@ def _checked_entry(number: int, entry: object) -> Handling[Any, Any, Any]:
         return entry
     what = f"handle: entry {number}"
     if _is_unfinished(entry):
-        name = entry.effect.__name__
+        name = entry._effect.__name__
         raise TypeError(f"{what}, for {name}, has no function: write on({name})(function)")
     if is_effect_class(entry):
         way_out = f"with several entries write handle(on({entry.__name__})(function), ...)(program)"

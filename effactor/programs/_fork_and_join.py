@@ -26,7 +26,7 @@ class Fiber(Generic[A_co, E_co]):
     """
 
     name: str
-    binding: Any  # the interpreter's own object for the fork
+    _binding: Any  # the interpreter's own object for the fork
 
     def join(self) -> Program[A_co, E_co]:
         """Wait for the fork and return its result.

@@ -29,11 +29,11 @@ class Recurs(Schedule[object]):
     n: int
 
     @override
-    def begin(self) -> int:
+    def _begin(self) -> int:
         return self.n
 
     @override
-    def decide(self, state: int, given: object, elapsed: float, chance: float) -> Decision | None:
+    def _decide(self, state: int, given: object, elapsed: float, chance: float) -> Decision | None:
         return Decision(0.0, state - 1) if state else None
 
     @override
@@ -48,7 +48,7 @@ class Spaced(Schedule[object]):
     seconds: float
 
     @override
-    def decide(self, state: int, given: object, elapsed: float, chance: float) -> Decision:
+    def _decide(self, state: int, given: object, elapsed: float, chance: float) -> Decision:
         return Decision(float(self.seconds), state)
 
     @override
@@ -67,11 +67,11 @@ class Fixed(Schedule[object]):
 
     @property
     @override
-    def needs_time(self) -> bool:
+    def _needs_time(self) -> bool:
         return True
 
     @override
-    def decide(self, state: int, given: object, elapsed: float, chance: float) -> Decision:
+    def _decide(self, state: int, given: object, elapsed: float, chance: float) -> Decision:
         passed = elapsed / self.seconds
         # The last run was scheduled for the time `state * self.seconds`. Advance `state` only if
         # that time has come. It might not have come yet in `fixed(...) | other`, where `other` can
@@ -99,11 +99,11 @@ class Exponential(Schedule[object]):
 
     @property
     @override
-    def needs_chance(self) -> bool:
+    def _needs_chance(self) -> bool:
         return self.jitter > 0
 
     @override
-    def decide(self, state: int, given: object, elapsed: float, chance: float) -> Decision:
+    def _decide(self, state: int, given: object, elapsed: float, chance: float) -> Decision:
         cap = float(max(self.base, DEFAULT_MAX_DELAY) if self.cap is None else self.cap)
         try:
             delay = min(cap, self.base * float(self.factor) ** state)

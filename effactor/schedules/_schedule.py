@@ -67,40 +67,29 @@ class Schedule(Generic[In_contra]):
     # three properties if its decisions depend on the time, a random number or the input.
 
     @property
-    def needs_time(self) -> bool:
-        """Whether decisions depend on `elapsed`.
-
-        :meta private:
-        """
+    def _needs_time(self) -> bool:
+        """Whether decisions depend on `elapsed`."""
         return False
 
     @property
-    def needs_chance(self) -> bool:
-        """Whether decisions depend on `chance`.
-
-        :meta private:
-        """
+    def _needs_chance(self) -> bool:
+        """Whether decisions depend on `chance`."""
         return False
 
     @property
-    def needs_input(self) -> bool:
-        """Whether decisions depend on `given`.
-
-        :meta private:
-        """
+    def _needs_input(self) -> bool:
+        """Whether decisions depend on `given`."""
         return False
 
-    def begin(self) -> Any:
+    def _begin(self) -> Any:
         """Return the initial state.
 
         Returns:
             The state; 0, unless a subclass defines another.
-
-        :meta private:
         """
         return 0
 
-    def decide(
+    def _decide(
         self, state: Any, given: In_contra, elapsed: float, chance: float
     ) -> Decision | None:
         """Decide after a run whether to continue, and when.
@@ -113,8 +102,6 @@ class Schedule(Generic[In_contra]):
 
         Returns:
             The delay and the next state, or None to end.
-
-        :meta private:
         """
         raise NotImplementedError
 
@@ -229,12 +216,12 @@ class Schedule(Generic[In_contra]):
         """
         if limit is not None:
             count("delays", "limit", limit, 0)
-        if inputs is None and self.needs_input:
+        if inputs is None and self._needs_input:
             raise ValueError(f"delays: {self!r} depends on its inputs: set inputs=[...]")
-        if chance is None and self.needs_chance:
+        if chance is None and self._needs_chance:
             raise ValueError(f"delays: {self!r} has a jitter: set chance=0.5, or a list of numbers")
         listed: list[float] = []
-        state = self.begin()
+        state = self._begin()
         elapsed = 0.0
         given_inputs: Iterable[Any] = repeat(None) if inputs is None else inputs
         rounds = zip(
@@ -247,7 +234,7 @@ class Schedule(Generic[In_contra]):
         for _, given, chance_now, duration in rounds:
             drawn = number("delays", "chance", chance_now, kind="number", most=1)
             elapsed += in_seconds("delays", "durations", duration)
-            decision = self.decide(state, given, elapsed, drawn)
+            decision = self._decide(state, given, elapsed, drawn)
             if decision is None:
                 break
             if limit is None and len(listed) == _MAX_LISTED_DELAYS:
@@ -301,22 +288,22 @@ class Combined(Schedule[Any]):
 
     @property
     @override
-    def needs_time(self) -> bool:
-        return any(part.needs_time for part in self.parts)
+    def _needs_time(self) -> bool:
+        return any(part._needs_time for part in self.parts)
 
     @property
     @override
-    def needs_chance(self) -> bool:
-        return any(part.needs_chance for part in self.parts)
+    def _needs_chance(self) -> bool:
+        return any(part._needs_chance for part in self.parts)
 
     @property
     @override
-    def needs_input(self) -> bool:
-        return any(part.needs_input for part in self.parts)
+    def _needs_input(self) -> bool:
+        return any(part._needs_input for part in self.parts)
 
     @override
-    def begin(self) -> Any:
-        return self.parts[0].begin()
+    def _begin(self) -> Any:
+        return self.parts[0]._begin()
 
 
 @dataclass(frozen=True, slots=True)
@@ -324,15 +311,15 @@ class AllOf(Combined):
     """`a & b`: continue while all schedules continue, and wait for the longest of their delays."""
 
     @override
-    def begin(self) -> tuple[Any, ...]:
-        return tuple(part.begin() for part in self.parts)
+    def _begin(self) -> tuple[Any, ...]:
+        return tuple(part._begin() for part in self.parts)
 
     @override
-    def decide(
+    def _decide(
         self, state: tuple[Any, ...], given: object, elapsed: float, chance: float
     ) -> Decision | None:
         decisions = [
-            part.decide(part_state, given, elapsed, chance)
+            part._decide(part_state, given, elapsed, chance)
             for part, part_state in zip(self.parts, state, strict=True)
         ]
         # We do not short-circuit, so that `a & b` and `b & a` behave the same even if a predicate
@@ -366,17 +353,17 @@ class AnyOf(Combined):
     """
 
     @override
-    def begin(self) -> tuple[_ActivePart, ...]:
-        return tuple(_ActivePart(index, part.begin()) for index, part in enumerate(self.parts))
+    def _begin(self) -> tuple[_ActivePart, ...]:
+        return tuple(_ActivePart(index, part._begin()) for index, part in enumerate(self.parts))
 
     @override
-    def decide(
+    def _decide(
         self, state: tuple[_ActivePart, ...], given: object, elapsed: float, chance: float
     ) -> Decision | None:
         delays: list[float] = []
         continuing: list[_ActivePart] = []
         for active in state:
-            decision = self.parts[active.position].decide(active.state, given, elapsed, chance)
+            decision = self.parts[active.position]._decide(active.state, given, elapsed, chance)
             if decision is not None:
                 delays.append(decision.delay)
                 continuing.append(_ActivePart(active.position, decision.state))
@@ -394,23 +381,23 @@ class InTurn(Combined):
     """`a.then(b)`: follow each schedule until it ends. The state tracks the current schedule."""
 
     @override
-    def begin(self) -> _ActivePart:
-        return _ActivePart(0, self.parts[0].begin())
+    def _begin(self) -> _ActivePart:
+        return _ActivePart(0, self.parts[0]._begin())
 
     @override
-    def decide(
+    def _decide(
         self, state: _ActivePart, given: object, elapsed: float, chance: float
     ) -> Decision | None:
         active = state
         while True:
             part = self.parts[active.position]
-            decision = part.decide(active.state, given, elapsed - active.began, chance)
+            decision = part._decide(active.state, given, elapsed - active.began, chance)
             if decision is not None:
                 return Decision(decision.delay, active._replace(state=decision.state))
             position = active.position + 1
             if position == len(self.parts):
                 return None
-            active = _ActivePart(position, self.parts[position].begin(), began=elapsed)
+            active = _ActivePart(position, self.parts[position]._begin(), began=elapsed)
 
     @override
     def __repr__(self) -> str:
@@ -445,14 +432,14 @@ class While(Combined):
 
     @property
     @override
-    def needs_input(self) -> bool:
+    def _needs_input(self) -> bool:
         return True
 
     @override
-    def decide(self, state: Any, given: object, elapsed: float, chance: float) -> Decision | None:
+    def _decide(self, state: Any, given: object, elapsed: float, chance: float) -> Decision | None:
         if not self.predicate(given):
             return None
-        return self.parts[0].decide(state, given, elapsed, chance)
+        return self.parts[0]._decide(state, given, elapsed, chance)
 
     @override
     def __repr__(self) -> str:
@@ -468,12 +455,12 @@ class UpTo(Combined):
 
     @property
     @override
-    def needs_time(self) -> bool:
+    def _needs_time(self) -> bool:
         return True
 
     @override
-    def decide(self, state: Any, given: object, elapsed: float, chance: float) -> Decision | None:
-        decision = self.parts[0].decide(state, given, elapsed, chance)
+    def _decide(self, state: Any, given: object, elapsed: float, chance: float) -> Decision | None:
+        decision = self.parts[0]._decide(state, given, elapsed, chance)
         if decision is None:
             return None
         begins = elapsed + decision.delay

@@ -107,14 +107,15 @@ def every(seconds: Duration) -> Stream[int]:
 class Opened(Protocol):
     """A `Source` that has been opened for one run of a stream.
 
-    The methods `pull` and `taken` are explained in the class `Running`.
+    `_pull` and `_taken` work like `pull` and `taken` of `Running`. The methods have underscores,
+    because the public class `Channel` implements them.
     """
 
-    def pull(self) -> Chunk | Awaitable[Chunk | None] | None: ...
+    def _pull(self) -> Chunk | Awaitable[Chunk | None] | None: ...
 
-    def leave(self) -> Awaitable[None] | None: ...
+    def _leave(self) -> Awaitable[None] | None: ...
 
-    def taken(self) -> Acknowledge: ...
+    def _taken(self) -> Acknowledge: ...
 
 
 @final
@@ -124,16 +125,16 @@ class KnownItems:
     def __init__(self, items: Iterable[object]) -> None:
         self._items: Chunk | None = iter(items)
 
-    def pull(self) -> Chunk | None:
+    def _pull(self) -> Chunk | None:
         """Return all items on the first call, and None on later calls."""
         items = self._items
         self._items = None
         return items
 
-    def leave(self) -> None:
+    def _leave(self) -> None:
         """Do nothing, because there is nothing to close."""
 
-    taken = staticmethod(nothing_to_acknowledge)
+    _taken = staticmethod(nothing_to_acknowledge)
 
 
 @final
@@ -145,7 +146,7 @@ class Source(Stream[A]):
     ahead: int = 0
 
     @override
-    def begin(self) -> Running:
+    def _begin(self) -> Running:
         opened: Opened | None = None
 
         @program
@@ -153,7 +154,7 @@ class Source(Stream[A]):
             nonlocal opened
             if opened is None:
                 opened = yield from Open(self)
-            items: Iterator[A] | None = yield from AwaitSource(self, opened.pull)
+            items: Iterator[A] | None = yield from AwaitSource(self, opened._pull)
             return items
 
         def close(_: None) -> Program[None, Any, Any]:
@@ -161,12 +162,12 @@ class Source(Stream[A]):
                 return Pure(None)
             # Closing must be uninterruptible. Steps such as `take` close the source during a pull,
             # and interrupting that pull would cut short the `finally` block of an async generator.
-            return AwaitSource(self, opened.leave).uninterruptible()
+            return AwaitSource(self, opened._leave).uninterruptible()
 
         def taken() -> Acknowledge:
             if opened is None:
                 return nothing_to_acknowledge()
-            return opened.taken()
+            return opened._taken()
 
         run = Running(pull(), Pure(None).bind(close))
         if isinstance(self.origin, Subscription) and self.origin.group is not None:
@@ -174,7 +175,7 @@ class Source(Stream[A]):
         return run
 
     @override
-    def describe(self) -> str:
+    def _describe(self) -> str:
         if isinstance(self.origin, Subscription):
             return f"messages of {self.origin.describe()}"
         return quoted(self.origin, 60)
@@ -189,7 +190,7 @@ class Open(InternalOperation[Opened]):
 
     @override
     def describe(self) -> str:
-        return f"read {self.source.describe()}"
+        return f"read {self.source._describe()}"
 
 
 @final
@@ -202,7 +203,7 @@ class AwaitSource(InternalOperation[Any]):
 
     @override
     def describe(self) -> str:
-        return f"wait for {self.stream.describe()}"
+        return f"wait for {self.stream._describe()}"
 
 
 # ------------------------------------------------------------------ sources made of programs
@@ -216,7 +217,7 @@ class ReplyItems(Stream[A]):
     ask: Program[Handle[A, Any], Any]
 
     @override
-    def begin(self) -> Running:
+    def _begin(self) -> Running:
         opened: Handle[A, Any] | None = None
 
         @program
@@ -232,7 +233,7 @@ class ReplyItems(Stream[A]):
         return Running(pull(), Pure(None).bind(close))
 
     @override
-    def describe(self) -> str:
+    def _describe(self) -> str:
         return f"replies: {format_value(self.ask, 60)}"
 
 
@@ -250,9 +251,9 @@ class Ticks(Stream[int]):
     seconds: float
 
     @override
-    def begin(self) -> Running:
-        return Throttle(Source(range(maxsize)), 1, self.seconds).begin()
+    def _begin(self) -> Running:
+        return Throttle(Source(range(maxsize)), 1, self.seconds)._begin()
 
     @override
-    def describe(self) -> str:
+    def _describe(self) -> str:
         return f"every {self.seconds:g} s"

@@ -52,11 +52,8 @@ class Encoded(NamedTuple):
     headers: Sequence[tuple[str, Any]] = ()
 
     @property
-    def is_tombstone(self) -> bool:
-        """Whether the message is None, which on Kafka is a record without a value.
-
-        :meta private:
-        """
+    def _is_tombstone(self) -> bool:
+        """Whether the message is None, which on Kafka is a record without a value."""
         return self.type_name == TOMBSTONE.type_name and self.data == TOMBSTONE.data
 
 
@@ -192,36 +189,24 @@ class Codec:
         forms = (_Form(form.type, name or form.name, encode, decode) for form in _forms_of(type))
         return Codec(self, *forms)
 
-    def with_subclasses_of(self, base: type[Any]) -> Codec:
-        """Return a codec that also supports all subclasses of *base*, even those defined later.
-
-        :meta private:
-        """
+    def _with_subclasses_of(self, base: type[Any]) -> Codec:
+        """Return a codec that also supports all subclasses of *base*, even those defined later."""
         return Codec(self, *(form._replace(declares_subclasses=True) for form in _forms_of(base)))
 
-    def with_hint(self, hint: str) -> Codec:
-        """Return an equal codec that appends the advice *hint* to its `Unencodable` errors.
-
-        :meta private:
-        """
+    def _with_hint(self, hint: str) -> Codec:
+        """Return an equal codec that appends the advice *hint* to its `Unencodable` errors."""
         codec = Codec(self)
         object.__setattr__(codec, "_hint", f"; {hint}")
         return codec
 
-    def with_renames(self, renames: Mapping[str, type[Any]]) -> Codec:
-        """Return a codec that also reads the former names of its classes, such as `shop.Order`.
-
-        :meta private:
-        """
+    def _with_renames(self, renames: Mapping[str, type[Any]]) -> Codec:
+        """Return a codec that also reads the former names of its classes, such as `shop.Order`."""
         codec = Codec(self)
         object.__setattr__(codec, "_renames", tuple(renames.items()))
         return codec
 
-    def including(self, registered: Codec) -> Codec:
-        """Return this codec extended by the types in *registered*. Ours take precedence.
-
-        :meta private:
-        """
+    def _including(self, registered: Codec) -> Codec:
+        """Return this codec extended by the types in *registered*. Ours take precedence."""
         if not registered._forms and not registered._renames:
             return self
         if registered not in self._combined:
@@ -231,25 +216,20 @@ class Codec:
             self._combined[registered] = self if codec == self else codec
         return self._combined[registered]
 
-    def supports(self, cls: type[Any]) -> bool:
-        """Return whether this codec can encode instances of *cls*.
-
-        :meta private:
-        """
+    def _supports(self, cls: type[Any]) -> bool:
+        """Return whether this codec can encode instances of *cls*."""
         return cls in self._forms_by_class or self._form_of_base(cls) is not None
 
-    def classes_in(self, annotation: Any) -> list[type[Any]]:
+    def _classes_in(self, annotation: Any) -> list[type[Any]]:
         """List all classes that can occur, at any depth, in a value of the type *annotation*.
 
         The list is empty if the type cannot be encoded; `encode` then says why.
-
-        :meta private:
         """
         try:
             from effactor.topics._json.formats import Formats
             from effactor.topics._json.shape import all_shapes
 
-            root = Formats(self.conversions, {}).shape_of(annotation)
+            root = Formats(self._conversions, {}).shape_of(annotation)
             return [shape.cls for shape in all_shapes(root)]
         except Exception:  # msgspec is missing, or an annotation cannot be evaluated
             return []
@@ -267,26 +247,21 @@ class Codec:
                 return self._extended_by(type(message)).encode(message)
             hint = self._hint or f"; write Codec({type(message).__name__})"
             raise Unencodable(message, f"its type is not declared{hint}")
-        data, _ = self.round_trip(form.name, message)
+        data, _ = self._round_trip(form.name, message)
         return Encoded(form.name, data)
 
-    def writes_as(self, name: str, message: object, data: bytes) -> bool:
+    def _writes_as(self, name: str, message: object, data: bytes) -> bool:
         """Return whether the first encoder of the type *name* writes *message* as *data*.
 
         If *message* was decoded from *data*, this proves a round trip without decoding again.
-
-        :meta private:
         """
         try:
             return self._formats[name].writers[0](message) == data
         except Exception:  # `round_trip` tries the other encoders, and explains a failure
             return False
 
-    def round_trip(self, name: str, message: object) -> tuple[bytes, Any]:
-        """Encode *message* as the type *name*. Return its JSON, and the copy decoded from that.
-
-        :meta private:
-        """
+    def _round_trip(self, name: str, message: object) -> tuple[bytes, Any]:
+        """Encode *message* as the type *name*. Return its JSON, and the copy decoded from that."""
         writers, read = self._formats[name]
         # If all encoders fail, we report the first one's error. That is usually msgspec's error,
         # which has the most detail.
@@ -345,12 +320,10 @@ class Codec:
             raise Undecodable(name, encoded.data, error_text(error)) from error
         return message
 
-    def named_as(self, encoded: Encoded, cls: type[Any]) -> Encoded:
+    def _named_as(self, encoded: Encoded, cls: type[Any]) -> Encoded:
         """Set the type name of *encoded* to that of *cls*, so that it is decoded as *cls*.
 
         Keep the existing name if it refers to a subclass of *cls*, or to `TopicEnvelope`.
-
-        :meta private:
         """
         # The topic has several types, so we must rely on the message's own type name.
         if cls is object:
@@ -381,7 +354,7 @@ class Codec:
         import_optional("Codec", "msgspec", "msgspec", "json")
         from effactor.topics._json.formats import Formats
 
-        formats = Formats(self.conversions, dict(self._renames))
+        formats = Formats(self._conversions, dict(self._renames))
         forms = (_Form(Any, ""), *_UNDECLARED, *self._forms)
         return {form.name: form.format(formats) for form in forms}
 
@@ -403,11 +376,8 @@ class Codec:
         }
 
     @cached_property
-    def conversions(self) -> Mapping[type[Any], Conversion]:
-        """The custom encode and decode functions, by class. This works without msgspec.
-
-        :meta private:
-        """
+    def _conversions(self) -> Mapping[type[Any], Conversion]:
+        """The custom encode and decode functions, by class. This works without msgspec."""
         return {
             form.cls: Conversion(form.name, form.encode, form.decode)
             for form in self._forms
@@ -496,7 +466,7 @@ class Codec:
             return False
         if form.encode is None:
             return all(other.cls is not form.cls for other in self._forms)
-        return form.cls not in self.conversions
+        return form.cls not in self._conversions
 
     @override
     def __reduce__(self) -> tuple[Any, ...]:

@@ -97,7 +97,7 @@ def free_publish(topic: Topic[M], message: M, *, key: Key | None = None) -> Prog
             string or integer.
     """
     require_topic("free_publish", topic)
-    return Publish(topic, message, topic.key_of(message, key))
+    return Publish(topic, message, topic._key_of(message, key))
 
 
 def free_publish_gather(
@@ -120,7 +120,7 @@ def free_publish_gather(
         ValueError: If *timeout* is negative or NaN.
     """
     require_topic("free_publish_gather", topic)
-    topic.key_of(message)  # raises if the message does not fit the topic
+    topic._key_of(message)  # raises if the message does not fit the topic
     timeout = checked_timeout("free_publish_gather", timeout)
 
     def ask_all(refs: tuple[ActorRef[Any], ...]) -> Program[list[Exit[Any, AskFailed]], Never]:

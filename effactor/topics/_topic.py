@@ -86,7 +86,7 @@ class Topic(Generic[Published]):
     external: bool = field(default=False, repr=False)
     source: str = field(default="", repr=False, compare=False)
     # Write `builtins.type`, because the field `type` shadows the builtin in this class.
-    classes: tuple[builtins.type[Any], ...] = field(init=False, repr=False, compare=False)
+    _classes: tuple[builtins.type[Any], ...] = field(init=False, repr=False, compare=False)
     # The topic's only message class, or `object` if it has several.
     _only: builtins.type[Any] = field(init=False, repr=False, compare=False)
 
@@ -108,16 +108,14 @@ class Topic(Generic[Published]):
         check_type(where, "codec", self.codec, Codec, "a Codec")
 
     @property
-    def is_retained(self) -> bool:
+    def _is_retained(self) -> bool:
         """Whether the broker keeps messages until the first consumer group joins.
 
         This is true for the event topics of an `App`.
-
-        :meta private:
         """
         return self.external and not self.compact and self.type is not TopicEnvelope
 
-    def key_of(self, message: Published, key: Key | None = None) -> Key | None:
+    def _key_of(self, message: Published, key: Key | None = None) -> Key | None:
         """Check a message and return its key.
 
         Args:
@@ -131,10 +129,8 @@ class Topic(Generic[Published]):
             TypeError: If the message has the wrong type, or the key is not a string or integer.
             ValueError: If the topic is compact, and the message has no key. Also if the key
                 exceeds its limits.
-
-        :meta private:
         """
-        if not isinstance(message, self.classes) and not (message is None and self.external):
+        if not isinstance(message, self._classes) and not (message is None and self.external):
             raise TypeError(
                 f"topic {self.name!r} has messages of {format_type(self.type)}, "
                 f"got {quoted(message)}"
@@ -153,13 +149,11 @@ class Topic(Generic[Published]):
             )
         return key
 
-    def encode(self, message: object) -> Encoded:
+    def _encode(self, message: object) -> Encoded:
         """Encode a message for other programs. A topic of text or bytes does not use JSON.
 
         Raises:
             Unencodable: If this is impossible.
-
-        :meta private:
         """
         if self._only is bytes and type(message) is bytes:
             return Encoded("", message)
@@ -171,18 +165,16 @@ class Topic(Generic[Published]):
                 raise Unencodable(message, reason) from None
         return self.codec.encode(message)
 
-    def decode(self, encoded: Encoded) -> Any:
+    def _decode(self, encoded: Encoded) -> Any:
         """Decode a message.
 
         A message without a type name is decoded as the topic's only type, or else as plain JSON.
 
         Raises:
             Undecodable: If the data is invalid, or has the wrong type for this topic.
-
-        :meta private:
         """
         name, data, _ = encoded
-        if self.external and name == TOMBSTONE.type_name and encoded.is_tombstone:
+        if self.external and name == TOMBSTONE.type_name and encoded._is_tombstone:
             return None
         if self._only is bytes and (not name or (self.external and name not in _WRAPPED_BYTES)):
             return data
@@ -193,30 +185,28 @@ class Topic(Generic[Published]):
                 advice = "; write value_type=bytes" if self.external else ""
                 raise UndecodableError(name, data, f"{error}{advice}") from error
         if self.external or not name:
-            encoded = self.codec.named_as(encoded, self._only)
+            encoded = self.codec._named_as(encoded, self._only)
         try:
             message = self.codec.decode(encoded)
         except UndecodableError as error:
-            if not self.is_retained:
+            if not self._is_retained:
                 raise
             advice = 'correct the producer or value_type=, which is "raw" if the data is not JSON'
             reason = f"{error.reason}; {advice}"
             raise UndecodableError(encoded.type_name, data, reason) from error.__cause__
-        if not isinstance(message, self.classes):
+        if not isinstance(message, self._classes):
             what = f"topic {self.name!r} has messages of {format_type(self.type)}"
             if not name:
                 what += "; the record names no class, so give the topic a single type, or dict"
             raise UndecodableError(name, data, what)
         return message
 
-    def partition_of(self, key: Key, partitions: int | None = None) -> int:
+    def _partition_of(self, key: Key, partitions: int | None = None) -> int:
         """Return the number of the partition for a key, in memory.
 
         Args:
             key: The key.
             partitions: How many the topic has at the broker; None for as many as it declares.
-
-        :meta private:
         """
         key_hash = crc32(str(key).encode("utf-8", "surrogatepass"))
         return key_hash % (partitions or self.partitions)
@@ -380,11 +370,8 @@ class Subscription(Generic[M]):
         object.__setattr__(self, "lease", in_seconds(where, "lease", self.lease, above=True))
         check_choice(where, "undecodable", self.undecodable, get_args(Undecodable))
 
-    def matches(self, name: str) -> bool:
-        """Return whether the subscription includes the topic with this name.
-
-        :meta private:
-        """
+    def _matches(self, name: str) -> bool:
+        """Return whether the subscription includes the topic with this name."""
         if isinstance(self.topics, Topic):
             return self.topics.name == name
         return bool(self.topics(name))
@@ -425,7 +412,7 @@ def route(
     receivers = (
         subscriber
         for subscription, subscriber in subscriptions
-        if (subscription.own or subscriber != sender) and subscription.matches(name)
+        if (subscription.own or subscriber != sender) and subscription._matches(name)
     )
     return tuple(dict.fromkeys(receivers))
 

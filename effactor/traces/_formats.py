@@ -218,12 +218,12 @@ def _branch_by_branch(records: list[TraceRecord]) -> list[_DrawnRecord]:
     # For each `gather` or `race`, the numbers of the branches that have records.
     numbers: defaultdict[int, set[int]] = defaultdict(set)
     for index, record in enumerate(records):
-        for branch in record.branches:
+        for branch in record._branches:
             beginnings.setdefault(branch.group, index)
             numbers[branch.group].add(branch.number)
     by_position: dict[tuple[int, ...], _DrawnRecord] = {}
     for index, record in enumerate(records):
-        branches = tuple(each for each in record.branches if len(numbers[each.group]) > 1)
+        branches = tuple(each for each in record._branches if len(numbers[each.group]) > 1)
         position: list[int] = []
         for branch in branches:
             position += [beginnings[branch.group], branch.number]

@@ -93,10 +93,10 @@ class TraceRecord:
     within: tuple[str, ...] = ()
     # The concurrent branches that enclose this event, outermost first. Diagrams use them to
     # distinguish two consecutive `gather` calls, whose events have equal `within` fields.
-    branches: tuple[Branch, ...] = field(default=(), repr=False, compare=False)  #: :meta private:
+    _branches: tuple[Branch, ...] = field(default=(), repr=False, compare=False)
     # In a simulation with several replicas, the replicas on which the source and the target run.
-    source_replica: str = field(default="", repr=False, compare=False)  #: :meta private:
-    target_replica: str = field(default="", repr=False, compare=False)  #: :meta private:
+    _source_replica: str = field(default="", repr=False, compare=False)
+    _target_replica: str = field(default="", repr=False, compare=False)
 
     @override
     def __repr__(self) -> str:
@@ -116,14 +116,14 @@ def on_replica(name: str, replica: str) -> str:
 
 def with_replicas_in_paths(record: TraceRecord) -> TraceRecord:
     """Return a record for display, in which each copy of an actor has a path of its own."""
-    if not (record.source_replica or record.target_replica):
+    if not (record._source_replica or record._target_replica):
         return record
     return replace(
         record,
-        source=on_replica(record.source, record.source_replica),
-        target=on_replica(record.target, record.target_replica),
-        source_replica="",
-        target_replica="",
+        source=on_replica(record.source, record._source_replica),
+        target=on_replica(record.target, record._target_replica),
+        _source_replica="",
+        _target_replica="",
     )
 
 

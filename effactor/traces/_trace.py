@@ -49,13 +49,11 @@ class Trace:
     def _shown_records(self) -> list[TraceRecord]:
         return [with_replicas_in_paths(record) for record in self.records]
 
-    def to_text(self) -> str:
+    def _to_text(self) -> str:
         """Write the trace as a tree.
 
         Returns:
             A line for each record. Characters that `sys.stdout` cannot encode are replaced.
-
-        :meta private:
         """
         return encodable(to_text(self._shown_records()))
 
@@ -92,11 +90,11 @@ class Trace:
 
     def _repr_mimebundle_(self, **_options: object) -> dict[str, str]:
         """Show the diagram in a notebook."""
-        return formats.for_notebooks(self.to_text(), self.to_html())
+        return formats.for_notebooks(self._to_text(), self.to_html())
 
     @override
     def __str__(self) -> str:
-        return self.to_text()
+        return self._to_text()
 
     @override
     def __repr__(self) -> str:

@@ -165,7 +165,7 @@ async def test_a_cancellation_in_pydantic_ai_cancels_the_task_and_its_subtasks(
             return input
 
     async def delegate(ctx: Any) -> None:
-        await ctx.deps.context.ask(Endless, Endless.message_of("work"))
+        await ctx.deps.context.ask(Endless, Endless.__effactor_message_of__("work"))
 
     async def abort(ctx: Any) -> None:
         await begun.wait()

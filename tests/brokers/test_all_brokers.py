@@ -452,7 +452,7 @@ def test_a_temporary_group_begins_now_and_leaves_nothing(run: Any) -> None:
         await shop.send(system, 1, customers="a")
         batch = await taken(member)
         ((message, key),) = batch.messages
-        order = shop.orders.decode(message) if isinstance(message, Encoded) else message
+        order = shop.orders._decode(message) if isinstance(message, Encoded) else message
         assert (order, key) == (Order("a", 1), "a")
         member.acknowledge(batch, 1)
         member.leave()

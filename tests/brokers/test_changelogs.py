@@ -178,7 +178,8 @@ def test_a_group_counts_the_members_of_each_topic_also_those_without_partitions(
         broker = await site.process()
         other = topic(f"{site.name}-other", int)
         for events in (site.events, other, other):
-            member = (await site.process()).join(Subscription(events, site.group), lambda: None)
+            broker = await site.process()
+            member = broker._backend.join(Subscription(events, site.group), lambda: None)
             site.stack.callback(member.leave)
         async with asyncio.timeout(100):
             while True:

@@ -107,7 +107,7 @@ async def use_every_kind_of_topic(app: App, source: str, sink: str) -> None:
         await until(lambda: done == {"leader", "group", "no group"} and last["number"] == 7)
         while await totals.snapshot() != {"2": 3, "3": 2}:  # noqa: ASYNC110 - it has no event
             await asyncio.sleep(0.2)
-        broker = app.connected().system.groups.broker
+        broker = app._connected().system.groups.broker
         while len(await broker.dead_letters()) < 2:  # noqa: ASYNC110 - as above
             await asyncio.sleep(0.2)
 

@@ -56,8 +56,8 @@ def test_reprs_and_names_show_no_addresses() -> None:
     )
     assert repr(Deferred[int](name="ready")) == "Deferred(name='ready')"
     assert repr(Semaphore(2, name="db")) == "Semaphore(2, name='db')"
-    assert Queue().describe() == "a queue"
-    assert Semaphore(1, name="db").describe() == "semaphore 'db'"
+    assert Queue()._describe() == "a queue"
+    assert Semaphore(1, name="db")._describe() == "semaphore 'db'"
 
 
 jobs: Queue[int] = Queue(name="jobs")

@@ -85,7 +85,7 @@ def test_a_double_spend_is_found_explained_and_replayed(url: str, tmp_path: Path
     page = failure.html(tmp_path / "failure.html")
     port = url.rpartition(":")[2].partition("/")[0]
     for hidden in (PASSWORD, f":{port}", " bytes "):
-        assert hidden not in report + page + repr(failure) + failure.trace.to_text()
+        assert hidden not in report + page + repr(failure) + failure.trace._to_text()
     assert "(log in)" not in report
     assert "servers=..., reset=..." in page
     again = replay(scenario, failure.token, servers=[url], reset=partial(reset, url))

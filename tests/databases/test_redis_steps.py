@@ -300,8 +300,8 @@ def test_a_failure_names_the_random_numbers_of_the_server_and_shows_no_secret(
     assert run.error is not None
     assert "other random numbers of Redis (SPOP)" in run.error.__notes__[0]
     assert "failed: ERR" in told(run)
-    assert "open-sesame" not in run.trace.to_text()
-    assert "hidden-value" not in run.trace.to_text()
+    assert "open-sesame" not in run.trace._to_text()
+    assert "hidden-value" not in run.trace._to_text()
 
 
 @pytest.mark.search

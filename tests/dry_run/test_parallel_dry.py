@@ -137,8 +137,8 @@ def test_a_dry_run_that_can_never_end_is_a_deadlock_that_names_the_branches() ->
 
 def test_a_wait_with_a_time_limit_says_what_it_waits_for() -> None:
     stepping = step(never().timeout(5))
-    assert stepping.fiber.pending is not None
-    assert stepping.fiber.pending.describe() == "never(), for at most 5 s"
+    assert stepping._fiber.pending is not None
+    assert stepping._fiber.pending.describe() == "never(), for at most 5 s"
     stepping.close()
 
 

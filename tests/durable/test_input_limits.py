@@ -204,7 +204,7 @@ async def test_input_at_its_limit_works(engine: Engine) -> None:
     "key", ["k" * 10_000, "\0\udcff", 10**1000 - 1], ids=["long", "bytes", "integer"]
 )
 def test_a_topic_takes_a_key_at_its_limit(key: str | int) -> None:
-    assert NEWS.key_of("text", key) == key
+    assert NEWS._key_of("text", key) == key
 
 
 class Failing(Actor[str]):

@@ -44,7 +44,7 @@ BUILDERS: Final[dict[Callable[..., Any], tuple[object, ...]]] = {
 OPERATIONS: Final[list[Any]] = [
     *(build(*arguments) for build, arguments in BUILDERS.items()),
     sources.Open(sources.Source([1])),
-    sources.AwaitSource(sources.Source([]), sources.KnownItems([]).leave),
+    sources.AwaitSource(sources.Source([]), sources.KnownItems([])._leave),
 ]
 each_operation = pytest.mark.parametrize("kind", Requests.ANSWERED_AT_ONCE)
 

@@ -228,7 +228,7 @@ def test_two_classes_of_one_name_are_never_confused() -> None:
     assert from_dict(to_dict(flow), names) == flow
     with pytest.raises(BadFlow, match=r"'F' is ambiguous: write '\w+:F' or 'elsewhere:F'"):
         from_dict({"flow": "F"}, names)
-    assert Registry({"x": Outer.F}).name_of(Outer.F) == "x"
+    assert Registry({"x": Outer.F})._name_of(Outer.F) == "x"
 
 
 def module(name: str, **members: Any) -> ModuleType:
@@ -250,7 +250,7 @@ def test_two_flows_of_one_name_are_never_confused() -> None:
     with pytest.raises(BadFlow, match="'article' is ambiguous: write 'here:article' or 'there:"):
         from_dict({"flow": "article"}, names)
     assert from_dict({"flow": "there:article"}, names) is other
-    assert names.name_of(one) == "here:article"
+    assert names._name_of(one) == "here:article"
     # The very same flow in two modules is no other.
     names = Registry(module("here", article=one), module("there", article=one))
     assert from_dict({"flow": "article"}, names) is one
@@ -261,7 +261,7 @@ def test_a_package_gives_what_it_takes_from_its_own_modules() -> None:
     parse = made_in("json", "Parse")
     names = Registry(module("shop.agents", Search=search, Parse=parse))
     assert from_dict({"flow": "Search"}, names) == agent(search)
-    assert names.name_of(search) == "Search"
+    assert names._name_of(search) == "Search"
     with pytest.raises(BadFlow, match="'Parse' is not in the registry"):
         from_dict({"flow": "Parse"}, names)
 

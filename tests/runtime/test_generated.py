@@ -319,8 +319,8 @@ class Recorded:
 
 def stop_with_its_scope(request: Request, outcome: Exit[Any, Any]) -> None:
     """Let a `scoped` stop a spawned actor. `run_free` cannot, because it got only the spawn."""
-    assert request.fiber is not None
-    scope = request.fiber.spawn_scope
+    assert request._fiber is not None
+    scope = request._fiber.spawn_scope
     if scope and isinstance(request.operation, actors.Spawn) and isinstance(outcome, Succeeded):
         scope.add_finalizer(free_stop(outcome.value).then(free_join(outcome.value)))
 

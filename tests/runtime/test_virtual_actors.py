@@ -347,7 +347,7 @@ async def test_an_id_is_any_text(system: ActorSystem, id_: str) -> None:
     name, path = await registry.ask(Named, id_, "who?")
     assert VirtualId.at(path) == VirtualId.of(Named, id_)
     assert name == id_.replace("%", "%25").replace("/", "%2F")
-    assert VirtualId.from_key(VirtualId.of(Named, id_).key) == registry.active_ids[0]
+    assert VirtualId._from_key(VirtualId.of(Named, id_).key) == registry.active_ids[0]
 
 
 async def test_another_class_of_the_same_name_is_refused_while_the_first_is_active(

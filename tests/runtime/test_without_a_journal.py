@@ -103,7 +103,7 @@ def test_a_scenario_sends_signals_now_or_later() -> None:
 
     run = simulate(scenario)
     assert run.error is None
-    assert "put 'soon' into signal 'approved'" in run.trace.to_text()
+    assert "put 'soon' into signal 'approved'" in run.trace._to_text()
     assert "signal 'approved'" in run.trace.to_mermaid()
 
 
@@ -132,7 +132,7 @@ def test_a_deadlock_names_the_signal_and_how_to_send_it() -> None:
 def test_a_dry_run_takes_a_signal_as_an_answer(key: object) -> None:
     trace = dry_run(APPROVAL, answers={key: 5, str: "for messages"})
     assert trace.outcome == Succeeded(5)
-    assert "signal 'approved'" in trace.to_text()
+    assert "signal 'approved'" in trace._to_text()
     assert "signal 'approved'" in trace.to_mermaid()
 
 

@@ -171,13 +171,13 @@ def test_a_schedule_that_needs_no_time_or_chance_does_not_look_at_it(
     a: Any, world: Circumstances
 ) -> None:
     other = Circumstances(world.inputs, [0.25] * ROUNDS, [7.0] * ROUNDS)
-    if not a.needs_time:
+    if not a._needs_time:
         other.chances = world.chances
         assert world.delays_of(a) == other.delays_of(a)
-    if not a.needs_time and not a.needs_chance:
+    if not a._needs_time and not a._needs_chance:
         other.chances = [0.25] * ROUNDS
         assert world.delays_of(a) == other.delays_of(a)
-    if not a.needs_input:
+    if not a._needs_input:
         other = Circumstances([1] * ROUNDS, world.chances, world.durations)
         assert world.delays_of(a) == other.delays_of(a)
 

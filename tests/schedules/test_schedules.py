@@ -183,10 +183,10 @@ class Fibonacci(Schedule[object]):
 
     unit: float
 
-    def begin(self) -> tuple[int, int]:
+    def _begin(self) -> tuple[int, int]:
         return 1, 1
 
-    def decide(
+    def _decide(
         self, state: tuple[int, int], given: object, elapsed: float, chance: float
     ) -> Decision:
         now, following = state

@@ -252,8 +252,8 @@ def test_a_start_is_drawn_as_a_start() -> None:
     failure = failure_of(scenario)
     assert "-start-" in failure.explain()
     assert "-started-" in failure.explain()
-    assert "/parent: start /parent/child" in failure.trace.to_text()
-    assert "None" not in failure.trace.to_text()
+    assert "/parent: start /parent/child" in failure.trace._to_text()
+    assert "None" not in failure.trace._to_text()
 
 
 @pytest.mark.campaign

@@ -62,11 +62,11 @@ def test_the_records_of_kafka_are_read(stored: Any, *, has_new_fields: bool) -> 
         )
 
     message, key = records.read(record("message"), opens=True)
-    assert (ITEMS.decode(message), key) == (Item("tea"), 7)
+    assert (ITEMS._decode(message), key) == (Item("tea"), 7)
     for name, reply_to in ("ask", "replies"), ("reply", ""):
         envelope, _key = records.read(record(name), opens=True)
         assert (envelope.correlation_id, envelope.reply_to) == ("c", reply_to)
-        assert ITEMS.decode(envelope.value) == Item("tea")
+        assert ITEMS._decode(envelope.value) == Item("tea")
     assert records.read_dead_letter(record("dead letter")) == DEAD_LETTER
 
 

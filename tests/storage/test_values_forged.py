@@ -108,7 +108,7 @@ def close_all_accounts() -> None:
 
 VALUES = Values(
     shared={"wire": TRIPWIRE, "close": close_all_accounts, "list": [1], "dict": {"a": 1}},
-    conversions=Codec().with_(Cents, name="cents", encode=count_of, decode=Cents).conversions,
+    conversions=Codec().with_(Cents, name="cents", encode=count_of, decode=Cents)._conversions,
 )
 WIRE = {"$shared": "wire"}
 CLOSE = {"$shared": "close"}
@@ -248,7 +248,7 @@ def test_a_forged_value_can_run_a_default_factory_and_a_registered_decode() -> N
     """SECURITY.md says so."""
     touched.clear()
     codec = Codec().with_(Temporary, name="temporary", encode=str, decode=touch)
-    values = Values(conversions=codec.conversions)
+    values = Values(conversions=codec._conversions)
     values.loads(json.dumps({f"${HERE}:Basket": {}}))
     values.loads(json.dumps({"$registered": ["temporary", "decode", ""]}))
     assert touched == ["factory", "decode"]

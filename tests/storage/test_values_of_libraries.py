@@ -180,7 +180,7 @@ def test_a_subclass_of_a_builtin_type_keeps_its_class_and_attributes(
     assert restored.unit == "m"
 
 
-REGISTERED = Values(conversions=Codec().with_(Money, encode=cents_of, decode=Money).conversions)
+REGISTERED = Values(conversions=Codec().with_(Money, encode=cents_of, decode=Money)._conversions)
 
 
 def test_a_registered_type_is_stored_wherever_it_is() -> None:
@@ -197,7 +197,7 @@ def test_a_digest_covers_a_registered_type() -> None:
 def test_functions_that_change_a_value_are_refused() -> None:
     codec = Codec().with_(Money, encode=cents_of, decode=lambda _: Money(0))
     with pytest.raises(Unencodable, match=r"change it; fix them \(it would come back as Money\(0"):
-        Values(conversions=codec.conversions).dumps(Money(1))
+        Values(conversions=codec._conversions).dumps(Money(1))
 
 
 def test_a_type_that_is_no_longer_registered_is_undecodable() -> None:

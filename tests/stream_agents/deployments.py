@@ -64,8 +64,8 @@ class Deployment:
 
 async def reason_for_end(app: App) -> str:
     """Wait until an agent of a running app has ended for good, and return why."""
-    await eventually(lambda: app.connected().ended is not None)
-    return str(app.connected().ended)
+    await eventually(lambda: app._connected().ended is not None)
+    return str(app._connected().ended)
 
 
 def brokers(*names: str) -> list[ParameterSet]:

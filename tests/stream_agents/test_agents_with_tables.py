@@ -300,7 +300,7 @@ async def test_an_event_that_only_reads_a_table_does_not_change_it(world: World)
         await books.ask({"at": 59})
         await books.ask({"at": 2, "amount": 6})
         await asyncio.sleep(10)
-        assert not app.connected().actor_system.dead_letters
+        assert not app._connected().actor_system.dead_letters
         assert await recent.snapshot() == {"a": {EPOCH: [5, 6]}}
         assert await counts.snapshot() == {"a": {EPOCH: 2}}
 
@@ -373,7 +373,7 @@ async def test_changes_in_place_keep_no_closed_window_and_say_who_is_late(world:
             await books.cast(time)
         await asyncio.sleep(1)
         assert await recent.snapshot() == {"a": {EPOCH + timedelta(seconds=20): [20]}}
-        assert [each.message for each in app.connected().actor_system.dead_letters] == [5]
+        assert [each.message for each in app._connected().actor_system.dead_letters] == [5]
 
 
 async def test_an_app_with_a_new_broker_in_memory_has_nothing_of_its_last_run(world: World) -> None:

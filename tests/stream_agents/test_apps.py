@@ -189,7 +189,7 @@ async def test_a_task_can_stop_its_app(world: World) -> None:
     await app.start()
     await stopped.wait()
     with pytest.raises(ActorStopped):
-        app.connected()
+        app._connected()
 
 
 def test_what_an_agent_begins_during_the_stop_ends_with_the_app() -> None:
@@ -199,7 +199,7 @@ def test_what_an_agent_begins_during_the_stop_ends_with_the_app() -> None:
 
         @app.agent(app.topic("numbers", value_type=int))
         async def restores(numbers: StreamT[int]) -> None:
-            here = app.connected()
+            here = app._connected()
             async for _ in numbers:
                 pass
             here.run("restore", lambda: late)
@@ -341,10 +341,10 @@ def test_what_cannot_work_is_refused_where_it_is_defined() -> None:
     refused: list[tuple[Callable[[], Any], str]] = [
         (lambda: App("a b"), "because topics are named after it, got 'a b'"),
         (lambda: App("a", broker=wrong), "broker must be a Broker"),
-        (lambda: app.agent(name="one")(one.function), "already has an agent 'one'"),
+        (lambda: app.agent(name="one")(one._function), "already has an agent 'one'"),
         (lambda: app.agent(wrong), "topic must be the result of app.topic"),
         (lambda: app.agent(concurrency=0), "concurrency"),
-        (lambda: app.agent(sink=[1])(one.function), "a sink must be a function"),
+        (lambda: app.agent(sink=[1])(one._function), "a sink must be a function"),
         (lambda: app.agent(sink=[print], name="silent")(silent), "never yields"),
         (lambda: app.agent()(not_async), "must be `async def`"),
         (lambda: app.task(not_async), "must be `async def`"),
@@ -398,4 +398,4 @@ def test_a_key_of_another_program_that_does_not_fit_names_the_key_type() -> None
     with pytest.raises(
         ValueError, match=r"'words': correct key_type=.* the key 'plain' is not a valid Word"
     ):
-        topic.key_from("plain")
+        topic._key_from("plain")

@@ -149,7 +149,7 @@ def test_a_client_in_another_system_asks_a_worker(world: World) -> None:
                 await worker.agents["cashier"].ask("text")
             answers = await billing(client).ask(Bill(2, 3)), await client_of(twin, client).ask(1)
             await wrong.stop()
-            asked_with = client.connected().system
+            asked_with = client._connected().system
             await client.start()
             assert asked_with.is_closing
             await client.stop()
@@ -173,7 +173,7 @@ async def test_a_reply_that_cannot_travel_is_an_error(world: World) -> None:
 
 def client_of(agent: Any, app: App) -> Any:
     """The same agent, as another process knows it."""
-    return app.agent(name=agent.name)(agent.function)
+    return app.agent(name=agent.name)(agent._function)
 
 
 def test_two_asks_cannot_wait_for_the_same_reply(world: World) -> None:
@@ -258,7 +258,7 @@ def test_the_reply_is_expected_before_the_request_is_sent(world: World) -> None:
         app = App("fast")
         till = billing(app)
         async with app:
-            broker: Any = app.connected().system.groups.broker
+            broker: Any = app._connected().system.groups.broker
             publish = broker.publish
 
             def and_wait(*message: Any) -> Any:
@@ -332,7 +332,7 @@ def test_asks_are_programs_too(world: World) -> None:
 
 def in_a_second(app: App, topic: str) -> None:
     """Let the broker need a second for each message of a topic, as a server does."""
-    broker: Any = app.connected().system.groups.broker
+    broker: Any = app._connected().system.groups.broker
     publish = broker.publish
 
     async def later(*message: Any) -> None:
@@ -383,11 +383,11 @@ def test_a_reply_that_cannot_be_sent_is_a_dead_letter(world: World, *, slow: boo
                 await till.send(value=Bill(1, 1), reply_to="no topic")
             for a in (1, -1, 0):  # as others may do
                 envelope = TopicEnvelope(Bill(a, 1), reply_to="no topic", asked_group=till.group)
-                await app.connected().actor_system.publish(till.topic.parts[0], envelope)
+                await app._connected().actor_system.publish(till.topic.parts[0], envelope)
             result = await till.ask(Bill(1, 1))
             await asyncio.sleep(2)
             return result, [
-                str(dead_letter) for dead_letter in app.connected().actor_system.dead_letters
+                str(dead_letter) for dead_letter in app._connected().actor_system.dead_letters
             ]
 
     result, dead_letters = world.run(body)
@@ -438,7 +438,7 @@ async def test_a_reply_goes_only_where_its_app_allows_it(
             replies.append(reply)  # noqa: PERF401 - one by one
 
     async with app:
-        system = app.connected().actor_system
+        system = app._connected().actor_system
         listening = asyncio.create_task(listen(system))
         await asyncio.sleep(1)
         await system.publish(till.topic.parts[0], TopicEnvelope(Bill(1, 1), reply_to=name))
@@ -483,7 +483,7 @@ def test_no_event_of_others_disturbs_those_who_wait_for_replies(world: World) ->
             ask = asyncio.create_task(till.ask(Bill(1, 2), reply_to=shared, correlation_id="7"))
             await asyncio.sleep(0.1)
             await shared.send(value=Bill(1, 1))
-            broker = app.connected().system.groups.broker
+            broker = app._connected().system.groups.broker
             for data in (b"{}", b"7", b'{"type":"int","value":0,"correlation_id":["7"]}'):
                 for name in ("effactor:Envelope", "shop:Order"):
                     broker.publish(topic("shared", object), Encoded(name, data), None, None)

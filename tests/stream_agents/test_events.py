@@ -73,7 +73,7 @@ def test_an_event_that_fails_each_time_is_a_dead_letter(world: World) -> None:
                 await flaky.cast(value)
             await at_last(lambda: 3 in got)
             return got, [
-                dead_letter.message for dead_letter in app.connected().actor_system.dead_letters
+                dead_letter.message for dead_letter in app._connected().actor_system.dead_letters
             ]
 
     assert world.run(body) == ([1, 2, 2, 2, 2, 2, 3], [2])
@@ -108,7 +108,7 @@ def test_an_event_that_fails_before_it_is_sent_on_is_like_any_other(
             return (
                 attempts,
                 got,
-                [dead_letter.message for dead_letter in app.connected().actor_system.dead_letters],
+                [dead_letter.message for dead_letter in app._connected().actor_system.dead_letters],
             )
 
     assert world.run(body) == ([3, *[0] * 5, 2, 0, 6], [4, 6, 2], [0])
@@ -272,7 +272,7 @@ def test_an_event_that_kills_its_workers_is_dead_lettered(world: World) -> None:
                 await asyncio.sleep(0.1)
             await asyncio.sleep(0.1)
             dead_letters = [
-                dead_letter.message for dead_letter in app.connected().actor_system.dead_letters
+                dead_letter.message for dead_letter in app._connected().actor_system.dead_letters
             ]
             await app.stop(timeout=0)
         return got, dead_letters
@@ -340,7 +340,7 @@ def test_an_event_that_takes_longer_than_its_lease_is_dead_lettered(world: World
             dead_letters = [
                 dead_letter.message
                 for app in (first, second)
-                for dead_letter in app.connected().actor_system.dead_letters
+                for dead_letter in app._connected().actor_system.dead_letters
             ]
         return got, dead_letters
 
@@ -362,7 +362,7 @@ def test_no_event_that_cannot_be_read_comes_again(world: World) -> None:
             await asyncio.sleep(1)
             await wrong.stop()
             return list(broker._backend.unacknowledged()), len(
-                right.connected().actor_system.dead_letters
+                right._connected().actor_system.dead_letters
             )
 
     assert world.run(body) == ([], 1)
@@ -601,7 +601,7 @@ def test_an_agent_with_concurrency_sends_no_events_on(world: World) -> None:
         asyncio.get_running_loop().set_exception_handler(lambda _, it: reported.append(it))
         async with app:
             await at_last(lambda: len(reported) == 2)
-            return str(app.connected().ended)
+            return str(app._connected().ended)
 
     assert "group_by: many-groups handles 2 events concurrently" in world.run(body)
 

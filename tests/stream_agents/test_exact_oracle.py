@@ -151,7 +151,7 @@ def crash(app: App) -> None:
     def take_nothing(**_how: object) -> None:
         pass
 
-    consumers: Any = app.connected().system.groups.readers
+    consumers: Any = app._connected().system.groups.readers
     for member in [member for consumer in consumers for member in consumer._members]:
         member.acknowledge = refuse
         member.commit = refuse
@@ -339,7 +339,7 @@ class Run:
         )
 
     async def dead(self) -> list[int]:
-        letters = await self.client.connected().system.groups.broker.dead_letters()
+        letters = await self.client._connected().system.groups.broker.dead_letters()
         own = [repr(each.message) for each in letters if each.group == f"{self.deployment.id}-it"]
         return sorted(int(re.findall(r"number\W+(\d+)", text)[0]) for text in own)
 
@@ -384,7 +384,7 @@ class Run:
         await self.check_closed_windows(dead)
         assert len(dead) == len(set(dead))
         assert all(map(self.is_at_fault, dead))
-        assert [worker.connected().ended for worker in workers] == [None] * len(workers)
+        assert [worker._connected().ended for worker in workers] == [None] * len(workers)
 
 
 async def check(plan: Plan, deployment: Deployment) -> None:

@@ -339,7 +339,7 @@ def test_only_the_agent_has_its_name_in_reports() -> None:
         async with app:
             await asyncio.sleep(1)
 
-    names = simulate(scenario).clients.values()
+    names = simulate(scenario)._clients.values()
     assert [name for name in names if name.startswith("/mail")] == ["/mail#1"]
 
 

@@ -145,8 +145,8 @@ async def why_it_ends(app: App) -> str:
     handler = loop.get_exception_handler()
     loop.set_exception_handler(lambda _loop, _context: None)
     async with app:
-        await until(lambda: app.connected().ended)
-        reason = str(app.connected().ended)
+        await until(lambda: app._connected().ended)
+        reason = str(app._connected().ended)
     loop.set_exception_handler(handler)
     return reason
 
@@ -337,7 +337,7 @@ def test_any_join_with_failures_backlogs_and_changing_workers_equals_a_plain_com
 def test_timestamps_pass_without_events(simulated: Run) -> None:
     async def scenario(shop: Shop) -> None:
         async with shop.worker(how="left", time=None) as app:
-            now = app.connected().system.now().replace(microsecond=0)
+            now = app._connected().system.now().replace(microsecond=0)
             await shop.order(1, "a", 0, timestamp=now, headers={"tenant": b"\xff", "flag": None})
             await asyncio.sleep(8)
             assert not shop.results
@@ -516,7 +516,7 @@ def test_events_that_are_late_or_too_far_ahead_are_dead_letters(run: Run) -> Non
             await asyncio.sleep(5)
         # The partner of the first order is gone, whatever `late` is now.
         async with shop.worker(how="left", late=1000, ahead=60) as app:
-            now = app.connected().system.now().timestamp()
+            now = app._connected().system.now().timestamp()
             await shop.order(2, "a", 0, partition=0)
             await shop.order(3, "a", max(now, 2_300_000_000) - START + 120, partition=0)
             await shop.order(4, "a", 100, partition=0)
@@ -710,7 +710,7 @@ def test_the_entries_of_a_join_do_not_grow_with_its_events(in_memory: Run) -> No
                     await shop.order(at, f"c{at}", at, partition=at % 3)
                     await shop.pay(at, f"c{at}" if at % 4 else "nobody", at, partition=at % 2)
                 await asyncio.sleep(0.001)
-                tables = app.connected().instances[0].read().tables
+                tables = app._connected().instances[0].read().tables
                 assert tables is not None
                 sizes.append(sum(len(store.entries) for store in tables.timed_stores()))
         assert len(shop.results) > 800

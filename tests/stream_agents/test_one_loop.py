@@ -79,7 +79,7 @@ class Bank:
         await eventually(self.accounts.snapshot, {"ada": -sum(amounts), "bob": sum(amounts)})
 
     async def dead_letters(self) -> list[str]:
-        broker = self.app.connected().system.groups.broker
+        broker = self.app._connected().system.groups.broker
         return [each.reason for each in await broker.dead_letters(self.topic.name)]
 
 
@@ -405,9 +405,9 @@ def test_an_agent_can_stop_its_app_and_its_event_counts(deploy: Deploy) -> None:
 
         bank = Bank(deployment, "bank", stops, deployment.app())
         await bank.app.start()
-        system = bank.app.connected()
+        system = bank.app._connected()
         await bank.send(1, 2)
-        await until(lambda: 2 in bank.begun and bank.app.connected() is not system)
+        await until(lambda: 2 in bank.begun and bank.app._connected() is not system)
         following = Bank(deployment, "bank", plain, deployment.app())
         following.sent = bank.sent
         await following.app.start()
@@ -424,7 +424,7 @@ async def test_a_stop_ends_a_start(world: World, monkeypatch: pytest.MonkeyPatch
     bank = Bank(Deployment(MemoryBroker), "bank", plain, App("shop", broker=broker))
 
     async def start_slowly() -> None:
-        if bank.app.connected().instances:
+        if bank.app._connected().instances:
             await asyncio.Event().wait()
 
     monkeypatch.setattr(broker._backend, "start", start_slowly)

@@ -132,7 +132,7 @@ def test_others_write_and_read_the_topic_of_a_through() -> None:
                 copies[text] += 1
 
         async with version.app:
-            system = version.app.connected().actor_system
+            system = version.app._connected().actor_system
             plain = received(checked.plain).take(3 * len(KEYS)).to_list()
             reading = asyncio.create_task(system.run_free(plain))
             await version.send()

@@ -92,7 +92,7 @@ class Site:
         await self.topic.send(key="a", value=value, timestamp=timestamp)
 
     async def dead_letters(self) -> list[str]:
-        broker = self.app.connected().system.groups.broker
+        broker = self.app._connected().system.groups.broker
         return [each.reason for each in await broker.dead_letters()]
 
 
@@ -130,7 +130,7 @@ def test_a_backlog_is_counted_by_its_timestamps_and_all_of_it_ends_without_anoth
             await site.view(OLD + 60 * minute + 59.9)
         async with site.app, asyncio.timeout(100):
             await until(lambda: len(site.closed) >= 10)
-            server = site.app.connected().system.groups.broker
+            server = site.app._connected().system.groups.broker
             while await stored_entries(server, f"{name}-visitors-changelog"):  # noqa: ASYNC110
                 await asyncio.sleep(0.1)
             assert await site.views.snapshot() == {}
@@ -255,7 +255,7 @@ async def test_a_tick_waits_for_the_event_that_the_function_has(
         await asyncio.sleep(1)
         await count.cast("slow")
         await asyncio.sleep(9)
-        broker = app.connected().system.groups.broker
+        broker = app._connected().system.groups.broker
         assert list(await stored_entries(broker, "site-visits-changelog")) == ["quick"]
         await asyncio.sleep(3)
         assert await stored_entries(broker, "site-visits-changelog") == {}
@@ -272,7 +272,7 @@ async def test_a_tick_has_the_attempts_and_pauses_of_an_event(world: World, fail
         await site.view()
         await asyncio.sleep(30)
         assert await site.views.snapshot() == {}
-        reasons = [each.reason for each in site.app.connected().actor_system.dead_letters]
+        reasons = [each.reason for each in site.app._connected().actor_system.dead_letters]
     assert [round(later - earlier) for earlier, later in pairwise(site.calls)] == [5, 5]
     if failures == 2:
         assert site.closed == [Closed("a", NOW, 1)]

@@ -36,7 +36,7 @@ def deploy(request: pytest.FixtureRequest) -> Deploy:
 
 
 def broker_of(app: App) -> BrokerBackend:
-    return app.connected().system.groups.broker
+    return app._connected().system.groups.broker
 
 
 class Worker:
@@ -171,7 +171,7 @@ def test_a_renamed_owner_and_another_number_of_partitions_are_refused(deploy: De
 
         app = deployment.app()
         totals = app.Table("totals", partitions=4)
-        app.agent(name="add", tables=[totals])(old.agent.function)
+        app.agent(name="add", tables=[totals])(old.agent._function)
         with pytest.raises(ValueError, match="has 3 partitions, and that number cannot change"):
             await app.start()
 

@@ -94,7 +94,7 @@ def test_an_event_has_the_timestamp_and_the_headers_that_it_was_sent_with(run: R
                 yield event.value
 
         async with app:
-            now = app.connected().system.now
+            now = app._connected().system.now
             before = now() - timedelta(milliseconds=1)
             await reads.cast("now")
             after = now()
@@ -138,7 +138,7 @@ def test_a_record_stays_whole_after_through_group_by_and_a_dead_letter(run: Run)
                     raise OSError
 
         async with app:
-            broker = app.connected().system.groups.broker
+            broker = app._connected().system.groups.broker
             await users.send(key="ada", value=User("Rome"), timestamp=NOON, headers=HEADERS)
             await users.send(key="bob", value=None, timestamp=NOON, headers=HEADERS)
             regrouped = f"{reads.group}.by-city"

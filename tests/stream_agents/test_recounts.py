@@ -151,7 +151,7 @@ def test_tables_equal_a_recount_of_all_events(
         assert await worker.snapshots() == recount.values
         await worker.app.stop()
         dead_letters = await commits.broker.dead_letters()
-        late = [worker.payments.plain.decode(each.message).number for each in dead_letters]
+        late = [worker.payments.plain._decode(each.message).number for each in dead_letters]
         assert sorted(late) == sorted(recount.late)
 
     world.run(body)

@@ -211,13 +211,13 @@ async def test_a_slow_worker_keeps_the_choice_that_another_has_stored_meanwhile(
     shop: Shop, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     slow = shop.app("earliest", table="counts")
-    open_tables = slow.tables.open
+    open_tables = slow._tables.open
 
     async def open_late(*arguments: Any) -> None:
         await crash_before_joining(shop.app("now", table="counts"))
         await open_tables(*arguments)
 
-    monkeypatch.setattr(slow.tables, "open", open_late)
+    monkeypatch.setattr(slow._tables, "open", open_late)
     async with slow:
         shop.write(shop.orders, 4)
         await shop.expect(mail=[3, 4], count=[4])

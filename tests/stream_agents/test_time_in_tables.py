@@ -142,7 +142,7 @@ def test_events_that_were_sent_in_order_are_never_late_and_each_window_closes_on
             async with asyncio.timeout(30):
                 await until(lambda: len(closed) >= len(totals_of(views)))
         await asyncio.sleep(3)  # in which a window could close again
-        dead_letters = await workers[0].app.connected().system.groups.broker.dead_letters()
+        dead_letters = await workers[0].app._connected().system.groups.broker.dead_letters()
         for each in (*workers, sender):
             await each.app.stop()
         return dead_letters
@@ -306,7 +306,7 @@ async def test_ahead_says_how_far_in_the_future_an_event_may_be(world: World) ->
             yield
 
     async with app:
-        now = app.connected().system.now().timestamp()
+        now = app._connected().system.now().timestamp()
         await count.ask(now + 80_000)
         await count.ask(now + 160_000)  # from the latest time in the table
         with pytest.raises(RuntimeError, match=r"more than 1 day.*increase ahead="):

@@ -86,7 +86,7 @@ def test_a_crontab_follows_the_clock_of_its_time_zone(*, on_leader: bool) -> Non
 
         @app.crontab("30 6 * * *", timezone="Asia/Tokyo", on_leader=on_leader)
         async def report() -> None:
-            calls.append(app.connected().system.now().astimezone(ZoneInfo("Asia/Tokyo")))
+            calls.append(app._connected().system.now().astimezone(ZoneInfo("Asia/Tokyo")))
 
         async with app:
             await asyncio.sleep(2 * 86400)
@@ -132,7 +132,7 @@ def test_a_crontab_and_free_cron_fire_once_a_day_when_the_clocks_change(
 
     @app.crontab("30 2 * * *", timezone=zone)
     async def bill() -> None:
-        calls.append(app.connected().system.now())
+        calls.append(app._connected().system.now())
         await asyncio.sleep(10)
 
     async def scenario() -> None:

@@ -44,7 +44,7 @@ def hearing(app: App, name: str = "out") -> tuple[Any, list[Any]]:
 
 
 def dead_letters(app: App) -> list[Any]:
-    return [dead_letter.message for dead_letter in app.connected().actor_system.dead_letters]
+    return [dead_letter.message for dead_letter in app._connected().actor_system.dead_letters]
 
 
 @pytest.mark.parametrize("step", ["plain", "take"])

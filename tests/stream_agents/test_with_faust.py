@@ -45,7 +45,7 @@ async def test_events_and_asks_go_in_both_directions(
     # An app that is not started only asks: Faust runs this agent.
     client = App(f"{name}-client", broker=kafka_server.url, ask_timeout=60)
     pairs = client.topic(f"{name}-multiply", value_type=Numbers)
-    multiply = client.agent(pairs, name="multiply")(add.function)
+    multiply = client.agent(pairs, name="multiply")(add._function)
 
     async with app, asyncio.timeout(120):
         await multiply.send(key="early", value=Numbers(2, 3))

@@ -254,7 +254,7 @@ def test_routing_finds_each_subscriber_once_and_in_order(
     wanted: list[tuple[Subscription[Any], int]], name: str, sender: int
 ) -> None:
     found = route(wanted, name, sender)
-    matching = [(s, who) for s, who in wanted if s.matches(name)]
+    matching = [(s, who) for s, who in wanted if s._matches(name)]
     assert set(found) == {who for s, who in matching if who != sender or s.own}
     assert len(set(found)) == len(found)
     firsts = [who for s, who in matching if who != sender or s.own]
@@ -264,4 +264,4 @@ def test_routing_finds_each_subscriber_once_and_in_order(
 @given(st.text() | st.integers(), st.integers(1, 9))
 def test_a_key_always_has_the_same_partition(key: str | int, partitions: int) -> None:
     one, other = (topic(name, int, partitions=partitions) for name in ("a", "b"))
-    assert one.partition_of(key) == other.partition_of(key) < partitions
+    assert one._partition_of(key) == other._partition_of(key) < partitions

@@ -40,19 +40,19 @@ def test_a_record_without_a_name_has_the_type_of_its_topic(
     kind: Any, data: bytes, message: Any
 ) -> None:
     prices = topic("prices", kind)
-    assert prices.decode(Encoded("", data)) == message
-    assert (prices.encode(message) == Encoded("", data)) is (kind in (str, bytes))
+    assert prices._decode(Encoded("", data)) == message
+    assert (prices._encode(message) == Encoded("", data)) is (kind in (str, bytes))
 
 
 @pytest.mark.parametrize(("kind", "data"), [(Price, b"{}"), (str, b"\xff"), (Price | int, b"{}")])
 def test_a_record_that_does_not_fit_its_topic_is_undecodable(kind: Any, data: bytes) -> None:
     with pytest.raises(Undecodable):
-        topic("prices", kind).decode(Encoded("", data))
+        topic("prices", kind)._decode(Encoded("", data))
 
 
 def test_a_record_without_a_name_is_refused_by_a_union_with_the_way_out() -> None:
     with pytest.raises(Undecodable, match="names no class, so give the topic a single type"):
-        topic("prices", Price | int).decode(Encoded("", b"{}"))
+        topic("prices", Price | int)._decode(Encoded("", b"{}"))
 
 
 def test_the_offsets_of_a_batch_may_have_gaps() -> None:

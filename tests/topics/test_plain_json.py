@@ -61,7 +61,7 @@ def written(kind: Any, value: object) -> Any:
 def read(kind: Any, text: str) -> Any:
     """Read a field of a type from the record of another program."""
     record = Encoded("", f'{{"content": {text}}}'.encode())
-    return topic("boxes", Box, codec=Codec(box_of(kind))).decode(record).content
+    return topic("boxes", Box, codec=Codec(box_of(kind)))._decode(record).content
 
 
 @pytest.mark.parametrize(
@@ -233,14 +233,14 @@ def test_a_subclass_is_written_as_its_builtin_value_whatever_it_overrides() -> N
 
 def test_functions_replace_the_fields_of_a_class_also_inside_a_message() -> None:
     registered = Codec().with_(Cash, encode=lambda cash: cash.cents, decode=Cash)
-    assert Codec(Box[Cash]).including(registered).encode(Box(Cash(5))).data == b'{"content":5}'
+    assert Codec(Box[Cash])._including(registered).encode(Box(Cash(5))).data == b'{"content":5}'
     assert Codec(registered, Cash).encode(Cash(5)).data == b"5"
 
 
 def test_the_functions_of_a_topic_count_before_those_of_its_system() -> None:
     of_system = Codec().with_(Cash, encode=lambda cash: cash.cents, decode=Cash)
     of_topic = Codec().with_(Cash, encode=lambda cash: [cash.cents], decode=lambda it: Cash(*it))
-    assert of_topic.including(of_system).encode(Cash(5)).data == b"[5]"
+    assert of_topic._including(of_system).encode(Cash(5)).data == b"[5]"
 
 
 def test_a_value_that_is_no_member_of_its_union_is_named() -> None:

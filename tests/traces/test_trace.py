@@ -152,7 +152,7 @@ def test_several_participants_say_who_acts() -> None:
         ("reply", SHELF, "/a", 1),
         ("reply", SHELF, "/b", 2),
     )
-    assert Trace(events).to_text() == (
+    assert Trace(events)._to_text() == (
         """\
 4 records
 ├─ /a: ask /inventory 'x'
@@ -174,7 +174,7 @@ def test_several_participants_say_who_acts() -> None:
     ],
 )
 def test_the_last_line_says_how_it_ended(outcome: object, words: str) -> None:
-    text = Trace(records(("end", ME, ME, outcome))).to_text()
+    text = Trace(records(("end", ME, ME, outcome)))._to_text()
     assert text == f"{ME}\n└─ {words}"
 
 

@@ -123,7 +123,7 @@ class Registry(Mapping[str, Any]):
         if not any(self._by_qualified_name[meaning] is value for meaning in meanings):
             meanings.append(qualified)
 
-    def name_of(self, value: object) -> str | None:
+    def _name_of(self, value: object) -> str | None:
         """Return the name of an object in this registry.
 
         Args:
@@ -132,8 +132,6 @@ class Registry(Mapping[str, Any]):
         Returns:
             The given name, else the short name, else the qualified name; None if the registry does
             not contain the object.
-
-        :meta private:
         """
         for name, candidate in self._by_given_name.items():
             if candidate is value:
@@ -178,7 +176,7 @@ class Registry(Mapping[str, Any]):
     def __len__(self) -> int:
         return len(self._by_given_name.keys() | self._by_qualified_name.keys())
 
-    def why_not(self, name: str) -> str:
+    def _why_not(self, name: str) -> str:
         """Explain why a name is not valid in this registry.
 
         Args:
@@ -186,8 +184,6 @@ class Registry(Mapping[str, Any]):
 
         Returns:
             A sentence for an error, with similar names.
-
-        :meta private:
         """
         meanings = self._qualified_by_short_name.get(name, [])
         if len(meanings) > 1:

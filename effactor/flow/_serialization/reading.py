@@ -261,7 +261,7 @@ class FlowReader:
         try:
             return self._names[name]
         except KeyError:
-            self._report(path, self._names.why_not(name))
+            self._report(path, self._names._why_not(name))
             return None
 
     def _function(self, name: object, path: DocumentPath) -> object:

@@ -101,7 +101,7 @@ def schema(registry: Names | None = None) -> dict[str, Any]:
 
 def _spellings(registry: Registry, names: list[str]) -> list[str]:
     """Return *names*, plus the name that `to_dict` would write for each of their objects."""
-    written_names = {registry.name_of(registry[name]) or name for name in names}
+    written_names = {registry._name_of(registry[name]) or name for name in names}
     return sorted({*names, *written_names})
 
 

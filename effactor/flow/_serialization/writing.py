@@ -142,7 +142,7 @@ class _FlowWriter:
             name = qualified_name(value)
             advice = "define it at the top level of a module, or use a registry that contains it"
         else:
-            name = self._names.name_of(value)
+            name = self._names._name_of(value)
             advice = "add it to the registry, Registry(module, name=object)"
         if name is None:
             what = getattr(value, "__qualname__", None) or quoted(value)

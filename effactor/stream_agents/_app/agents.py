@@ -97,23 +97,23 @@ class StreamAgent(Generic[V, R]):
         except TypeError as error:
             what = "the function must have one parameter, the stream"
             raise TypeError(f"agent {name}: {what} ({error})") from None
-        self.function: Final = function
+        self._function: Final = function
         self.name: Final = name
         self.group: Final = f"{topic.app.id}-{name}"
         self.topic: Final = topic
         self.concurrency: Final = concurrency
         # The retry options (`max_attempts` and `pause`) for the agent's subscriptions.
-        self.rules: Final = rules
-        self.listed_tables: list[TableDefinition] = []  #: :meta private:
-        self.skip_replayed: bool = False  #: :meta private:
-        self.sinks: Final = [self._sink(sink) for sink in sinks]
+        self._rules: Final = rules
+        self._listed_tables: list[TableDefinition] = []
+        self._skip_replayed: bool = False
+        self._sinks: Final = [self._sink(sink) for sink in sinks]
         if not is_generator_agent(f"agent {name}", function) and sinks:
             what = "the function never yields, so its sinks would receive nothing"
             raise TypeError(f"agent {name}: {what}; write `yield value`")
         if concurrency > 1 and (step := find_ordered_operation(function)):
             hint = "write concurrency=1, and start more workers"
             raise ValueError(f"agent {name}: {step} needs events in order; {hint}")
-        topic.check_readable()
+        topic._check_readable()
         topic.serve(*types_of(function).values())
 
     def _sink(self, sink: Any) -> Callable[[Any], Any]:
@@ -126,7 +126,7 @@ class StreamAgent(Generic[V, R]):
         if isinstance(sink, AppTopic):
             return lambda value: to.send(value=value)
         if isinstance(sink, Topic):
-            return lambda value: send(self.topic.app.connected().system, to, value, None)
+            return lambda value: send(self.topic.app._connected().system, to, value, None)
         what = "a function, a topic or an agent"
         check_type(f"agent {self.name}", "a sink", sink, Callable, what)
         return to  # type: ignore[no-any-return]
@@ -230,10 +230,10 @@ class StreamAgent(Generic[V, R]):
         The arguments are those of `ask`. The other agent receives the reply as an event.
         """
         metadata = checked_metadata("send", timestamp, headers)
-        event = self.topic.outgoing(value, key, partition, metadata)
+        event = self.topic._outgoing(value, key, partition, metadata)
         if reply_to is not None:
             event = event.in_envelope(correlation_id or "", self._reply_topic(reply_to), self.group)
-        await event.send(self.topic.app.connected().system)
+        await event.send(self.topic.app._connected().system)
 
     def _reply_topic(self, reply_to: StreamAgent[Any, Any] | AppTopic[Any] | str | None) -> str:
         """Check *reply_to* and return the name of its topic, or "" if *reply_to* is None."""
@@ -242,18 +242,16 @@ class StreamAgent(Generic[V, R]):
         # Reject a forbidden reply topic early, but only if the app was started in this process. If
         # this process is only a client, the agent may run in another program that allows other
         # reply topics.
-        if name and app.connected().is_worker and (why := app.reply_rules.why_refused(name)):
+        if name and app._connected().is_worker and (why := app._reply_rules.why_refused(name)):
             raise ValueError(f"agent {self.name} cannot reply there: {why}")
         return name
 
-    def runs_nowhere(self) -> bool:
+    def _runs_nowhere(self) -> bool:
         """Return True if we know for certain that no worker runs this agent.
 
         A broker on a server cannot answer this immediately, so False may also mean "unknown".
-
-        :meta private:
         """
-        broker = self.topic.app.connected().system.groups.broker
+        broker = self.topic.app._connected().system.groups.broker
         return broker.members(self.topic.name, self.group) == 0
 
     async def _ask(
@@ -268,11 +266,11 @@ class StreamAgent(Generic[V, R]):
         timeout = checked_timeout("ask", timeout)
         topic = self.topic
         value = request.value
-        here = topic.app.connected()
-        if self.runs_nowhere():
+        here = topic.app._connected()
+        if self._runs_nowhere():
             why = "does not run in any worker; write await app.start()"
             raise ActorStopped(self.name, value, why)
-        event = topic.outgoing(value, key, partition, metadata)
+        event = topic._outgoing(value, key, partition, metadata)
         seconds = topic.app.ask_timeout if timeout is None else timeout
         addressed = replace(request, asked_group=self.group)
         reply = await here.replies.ask(self.name, addressed, event, seconds)
@@ -290,21 +288,21 @@ class StreamAgent(Generic[V, R]):
         Write `async for reply in agent.map(values)`, with an iterable or an async iterable. The
         number of values is unlimited; at most 100 asks wait at the same time.
         """
-        return aiter(self.topic.app.connected().actor_system.items(self.free_map(values)))
+        return aiter(self.topic.app._connected().actor_system.items(self.free_map(values)))
 
     def kvmap(self, items: Many[tuple[Any, V]]) -> AsyncIterator[R]:
         """Ask like `map`, with pairs of a key and a value."""
         replies = stream_of(items).traverse(self._ask_pair, _MAX_CONCURRENT_ASKS, ordered=False)
-        return aiter(self.topic.app.connected().actor_system.items(replies))
+        return aiter(self.topic.app._connected().actor_system.items(replies))
 
     async def join(self, values: Many[V]) -> list[R]:
         """Ask for each value, and return all replies in the order of the values."""
-        return await self.topic.app.connected().actor_system.run_free(self.free_join(values))
+        return await self.topic.app._connected().actor_system.run_free(self.free_join(values))
 
     async def kvjoin(self, items: Many[tuple[Any, V]]) -> list[R]:
         """Ask like `join`, with pairs of a key and a value."""
         replies = stream_of(items).traverse(self._ask_pair, _MAX_CONCURRENT_ASKS)
-        return await self.topic.app.connected().actor_system.run_free(replies.to_list())
+        return await self.topic.app._connected().actor_system.run_free(replies.to_list())
 
     # ------------------------------------------------------------ as programs
 
@@ -332,7 +330,7 @@ class StreamAgent(Generic[V, R]):
 
         ask.__name__ = f"{self.name}.ask"  # by this name, a durable run tells two agents apart
         ask.__qualname__ = ask.__name__
-        ask.__annotations__ = {"return": types_of(self.function).get("replies", Any)}
+        ask.__annotations__ = {"return": types_of(self._function).get("replies", Any)}
         vars(ask)["__effactor_stands_for__"] = self.ask
         return ask
 
@@ -448,12 +446,12 @@ class Instance:
     def __init__(self, agent: StreamAgent[Any, Any]) -> None:
         """Join the agent's consumer group."""
         self.agent = agent
-        self._first = EventConsumer(agent.topic, agent.group, agent.concurrency, rules=agent.rules)
+        self._first = EventConsumer(agent.topic, agent.group, agent.concurrency, rules=agent._rules)
         # Handle windows that an operator resends from the dead letters. (A window ends up there if
         # its table's `on_window_close` keeps failing.) Do this even if the agent has no windowed
         # table, because an earlier version of the agent might have had one.
         self._first.other_kinds[Resent] = ResentWindows()
-        tables = agent.topic.app.tables
+        tables = agent.topic.app._tables
         if tables.are_used_by(agent):
             self._first.tables = AssignedTables(tables, agent, self._first, advance_watermarks)
 
@@ -464,8 +462,8 @@ class Instance:
             await attempts.run()
         finally:
             self.leave()
-            if attempts.why and self.agent.runs_nowhere():
-                self.agent.topic.app.connected().replies.end(self.agent.name, attempts.why)
+            if attempts.why and self.agent._runs_nowhere():
+                self.agent.topic.app._connected().replies.end(self.agent.name, attempts.why)
 
     def leave(self) -> None:
         """Acknowledge the events that are fully handled, and leave the consumer group."""
@@ -473,7 +471,7 @@ class Instance:
 
     async def _call(self, loop: AgentLoop) -> None:
         """Call the agent's function once, and pass on each value that it yields."""
-        made = self.agent.function(StreamT(loop, self._first))
+        made = self.agent._function(StreamT(loop, self._first))
         if inspect.isawaitable(made):
             await made
             return
@@ -504,7 +502,7 @@ class Instance:
             # A reply cannot be taken back. So before we reply, raise any error that would make the
             # event fail later, such as a table value that cannot be stored.
             event.check()
-        for sink in self.agent.sinks:
+        for sink in self.agent._sinks:
             made = sink(value)
             if inspect.isawaitable(made):
                 await made
@@ -547,7 +545,7 @@ class TestedAgent(Generic[V, R]):
             cause = error if error.__cause__ is None else error.__cause__
             raise cause from cause.__cause__
         app = self._agent.topic.app
-        events = [it.read().unit for it in app.connected().instances if it.agent is self._agent]
+        events = [it.read().unit for it in app._connected().instances if it.agent is self._agent]
         async with asyncio.timeout(app.ask_timeout):
             while any(it and not it.is_over for it in events):  # noqa: ASYNC110 - only in tests
                 await asyncio.sleep(0.001)

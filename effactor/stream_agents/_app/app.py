@@ -97,6 +97,9 @@ class App:
             never to internal topics. A reply that is refused is logged as a dead letter.
         propagate: Whether an agent sees all context variables of an event's sender while it handles
             that event. Only a broker in memory carries them, and a list of `batch` has none.
+
+    Attributes:
+        agents: The agents of the app, by name.
     """
 
     def __init__(
@@ -126,15 +129,13 @@ class App:
         self.agents: Final[dict[str, StreamAgent[Any, Any]]] = {}
         self.ask_timeout: Final = in_seconds("App", "ask_timeout", ask_timeout, above=True)
         self.lease: Final = in_seconds("App", "lease", lease, above=True)
-        self.reply_rules: Final = ReplyRules(id, reply_topics)  #: :meta private:
+        self._reply_rules: Final = ReplyRules(id, reply_topics)
         self.renames: Final = renames
         self.codec: Final = codec or Codec()
         broker = broker or os.environ.get("EFFACTOR_BROKER", "")
         self._broker = _broker_of(broker) if isinstance(broker, str) else broker
         self._value_type = value_serializer
-        self.tables: Final[AppTables] = AppTables(
-            self.id, lambda: self.connected().system
-        )  #: :meta private:
+        self._tables: Final[AppTables] = AppTables(self.id, lambda: self._connected().system)
         self._tasks: list[tuple[str, Call]] = []
         self._system: AppSystem | None = None
 
@@ -242,7 +243,7 @@ class App:
                 *expires* with them.
             RuntimeError: If the app runs.
         """
-        return define_table(self.tables, name, is_global=False, **options)
+        return define_table(self._tables, name, is_global=False, **options)
 
     @overload
     def GlobalTable(
@@ -273,7 +274,7 @@ class App:
         Its agent changes it like any table. Each worker also has a replica of all its partitions,
         which is complete when the app has started, and may lag from then on.
         """
-        return define_table(self.tables, name, is_global=True, **options)
+        return define_table(self._tables, name, is_global=True, **options)
 
     @overload
     def agent(self, topic: AppTopic[V], **options: Unpack[AgentOptions]) -> Definition[V]: ...
@@ -335,7 +336,7 @@ class App:
         def define(function: Any) -> StreamAgent[Any, Any]:
             add_application(getattr(function, "__module__", ""))
             warn_of_forgotten_steps(function)
-            own = name or self.name_of(function)
+            own = name or self._name_of(function)
             if own in self.agents:
                 hint = "set another name with @app.agent(name=...)"
                 raise ValueError(f"{self!r} already has an agent {own!r}; {hint}")
@@ -348,8 +349,8 @@ class App:
             agent: StreamAgent[Any, Any] = StreamAgent(
                 function, own, read, concurrency, tuple(sink), rules
             )
-            agent.listed_tables = listed
-            agent.skip_replayed = skip_replayed
+            agent._listed_tables = listed
+            agent._skip_replayed = skip_replayed
             self.agents[own] = agent
             return agent
 
@@ -365,7 +366,7 @@ class App:
                 "app.agent", "each of tables", table, BaseTable, "a result of app.Table(...)"
             )
             definition = definition_of(table)
-            if self.tables.definitions.get(definition.name) is not definition:
+            if self._tables.definitions.get(definition.name) is not definition:
                 raise ValueError(
                     f"app.agent: tables must belong to {self!r}, but {table!r} does not"
                 )
@@ -427,10 +428,10 @@ class App:
             if is_generator_agent(where, function):
                 hint = "use `async def` without yield"
                 raise TypeError(f"{where}: {quoted(function)} must not be a generator; {hint}")
-            name = self.name_of(function)
+            name = self._name_of(function)
 
             async def run() -> None:
-                here = self.connected()
+                here = self._connected()
                 call = here.leader.leader_only(name, function) if on_leader else function
                 await schedule(partial(here.call_and_report, name, call))
 
@@ -439,11 +440,8 @@ class App:
 
         return define
 
-    def name_of(self, function: Any) -> str:
-        """Return the qualified name of a function, with the app's id in place of `__main__`.
-
-        :meta private:
-        """
+    def _name_of(self, function: Any) -> str:
+        """Return the qualified name of a function, with the app's id in place of `__main__`."""
         module = self.id if function.__module__ == "__main__" else function.__module__
         return f"{module}.{function.__qualname__}".replace("<locals>.", "")
 
@@ -480,7 +478,7 @@ class App:
                 await self.stop()
             raise
 
-    def connected(self) -> AppSystem:
+    def _connected(self) -> AppSystem:
         """Return the app's running `AppSystem`.
 
         If the app was not started, create a system that acts only as a client of other workers.
@@ -488,8 +486,6 @@ class App:
         Raises:
             ActorStopped: If the app was not started and its broker is in memory, so that there can
                 be no other workers.
-
-        :meta private:
         """
         here = self._system
         if here is None or not here.system.runs_in_this_thread():
@@ -529,7 +525,7 @@ class App:
         A pause between two attempts of an event takes at most 0.1 seconds.
         """
         await self._start(None, [])
-        self.connected().longest_pause = 0.1
+        self._connected().longest_pause = 0.1
         try:
             yield self
         finally:
@@ -545,7 +541,7 @@ class App:
             ActorStopped: If an agent has ended for good. The app has then stopped, too.
         """
         await self.start()
-        here = self.connected()
+        here = self._connected()
         if not self.agents:
             # Timers and tasks alone are a valid worker, but may hide a forgotten import too.
             text = "%r has no agents; if other modules define some, import those modules"

@@ -45,7 +45,7 @@ def find_owners(
     searches: dict[StreamAgent[Any, Any], _Search] = {}
     owners: dict[TableDefinition, StreamAgent[Any, Any]] = {}
     for table in tables:
-        found = [agent for agent in agents if table in agent.listed_tables]
+        found = [agent for agent in agents if table in agent._listed_tables]
         if not found:
             searches = searches or {agent: _Search(agent) for agent in agents}
             found = [agent for agent in agents if table in searches[agent].referenced]
@@ -86,12 +86,12 @@ class _Search:
     def __init__(self, agent: StreamAgent[Any, Any]) -> None:
         self.referenced: Final[set[TableDefinition]] = set()
         self.assigned: Final[set[TableDefinition]] = set()
-        self._package = _package_of(agent.function)
+        self._package = _package_of(agent._function)
         # The objects visited so far, keyed by `id()`. Storing each object keeps it alive, so Python
         # cannot reuse its id.
         self._seen: dict[tuple[int, int], object] = {}
-        self._pending: list[object] = [agent.function, *agent.sinks]
-        self._pending += (table.on_close for table in agent.listed_tables)
+        self._pending: list[object] = [agent._function, *agent._sinks]
+        self._pending += (table.on_close for table in agent._listed_tables)
         while self._pending:
             self._visit(self._pending.pop())
 

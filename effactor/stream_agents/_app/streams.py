@@ -112,7 +112,7 @@ def _may_change_values(steps: tuple[Step, ...]) -> bool:
 
 
 def _with_key(consumer: EventConsumer, item: object) -> tuple[Any, object]:
-    return consumer.topic.key_from(consumer.position.key), item
+    return consumer.topic._key_from(consumer.position.key), item
 
 
 class _Refusing:
@@ -314,11 +314,11 @@ class StreamT(_Refusing, Generic[V_co]):
         partitions = None if consumer.tables is None else consumer.tables.partitions
         if partitions is None:
             partitions = max(map(consumer.system.groups.broker.count_partitions, source.parts))
-        target = source.repartitioned(
+        target = source._repartitioned(
             f"{consumer.group}.by-{called}", partitions, is_mapped=_may_change_values(self._steps)
         )
         if key is None:
-            target.key_type = source.key_type
+            target._key_type = source._key_type
         return self._through("group_by", target, function)
 
     def through(self, topic: stream_agents.AppTopic[V_co]) -> StreamT[V_co]:
@@ -331,7 +331,7 @@ class StreamT(_Refusing, Generic[V_co]):
         check_type(
             "through", "topic", topic, stream_agents.AppTopic, "the result of app.topic(...)"
         )
-        topic.check_readable()
+        topic._check_readable()
         if topic.app is not self.topic.app:
             what = f"topic must be one of this app, got {topic!r} of the app {topic.app.id!r}"
             raise ValueError(f"through: {what}; define it with this app's app.topic(...)")
@@ -361,7 +361,7 @@ class StreamT(_Refusing, Generic[V_co]):
             consumer.forward_to(following)
             forward = partial(_forward, Units(consumer, self._steps), topic, key)
             name = f"{where} of {consumer.group}"
-            self.topic.app.connected().run(name, Attempts(name, lambda: consumer, forward).run)
+            self.topic.app._connected().run(name, Attempts(name, lambda: consumer, forward).run)
         elif following.topic.name != topic.name:
             hint = "use the stream of that topic"
             raise RuntimeError(f"{where}: the events already go to {following.topic.name}; {hint}")
@@ -388,9 +388,9 @@ async def _forward(
     async for value in loop.begin(units):
         position = consumer.position
         number = consumer.taken
-        metadata = position.batch.metadata_of(position.in_batch)
+        metadata = position.batch._metadata_of(position.in_batch)
         incoming = IncomingEvent(value, consumer.decoder.data, position.key, metadata)
-        event = topic.forwarded(consumer.topic, incoming, key_function(value))
+        event = topic._forwarded(consumer.topic, incoming, key_function(value))
         await consumer.for_next_stage(event).send(consumer.system)
         # Do not reply to the sender here. The forwarded event carries the reply address, so the
         # worker that handles it will reply.

@@ -80,7 +80,7 @@ class AppSystem:
     @cached_property
     def replies(self) -> ReplyTopics:
         """The object that sends replies, and matches incoming replies with our requests."""
-        return ReplyTopics(self.system, self._app.id, self._app.reply_rules)
+        return ReplyTopics(self.system, self._app.id, self._app._reply_rules)
 
     @cached_property
     def leader(self) -> Leader:
@@ -108,7 +108,7 @@ class AppSystem:
 
     async def _join_groups(self) -> None:
         await self.system.groups.broker.start()
-        tables = self._app.tables
+        tables = self._app._tables
         owners = find_owners(tables.definitions.values(), list(self._app.agents.values()))
         agents = [
             StartingAgent(agent.name, agent.group, agent.topic.topics, agent in owners.values())
@@ -190,7 +190,7 @@ class AppSystem:
             for instance in self.instances:
                 instance.leave()
             self.replies.close()
-            self._app.tables.close()
+            self._app._tables.close()
             await self.actor_system.shutdown(timeout=time_left())
 
 

@@ -50,7 +50,7 @@ def cron(app: App, expression: str, timezone: tzinfo | str) -> Callable[[Call], 
     check_cron("app.crontab", expression, timezone)
 
     async def repeat(call: Call) -> None:
-        now = app.connected().system.now
+        now = app._connected().system.now
         while True:
             due = next_time("app.crontab", expression, timezone, now())
             while (seconds := (due - now()).total_seconds()) > 0:  # noqa: ASYNC110 - polls the wall clock
@@ -65,7 +65,7 @@ class Leader:
     """Takes part in the leader election for this worker, so only one worker runs a timer."""
 
     def __init__(self, app: App) -> None:
-        self._app_system = app.connected()
+        self._app_system = app._connected()
         self._topic = app.topic(f"{app.id}-leader", value_type=str, partitions=1)
         # When a timer is due, each worker publishes a unique id (a "claim") to a topic that only
         # the leader reads. This maps each of our ids to an `asyncio.Event`, which is set when we

@@ -99,9 +99,9 @@ class _Side:
         self.consumer: Final = consumer
         self._stream = stream
         self._key_of = key_of
-        self._keeps_bytes = stream.topic.has_serde and not stream.is_mapped
-        codec = stream.topic.codec.including(consumer.system.groups.codec)
-        self._codec = codec.with_hint(_UNENCODABLE)
+        self._keeps_bytes = stream.topic._has_serde and not stream.is_mapped
+        codec = stream.topic.codec._including(consumer.system.groups.codec)
+        self._codec = codec._with_hint(_UNENCODABLE)
 
     async def forward(self, join: DurableJoin, loop: AgentLoop) -> None:
         """Forward each event of this side to the join's repartition topic.
@@ -126,7 +126,7 @@ class _Side:
             if key is not None:
                 key = key_text("join", key)
             target = join.consumer.topic.parts[0]
-            outgoing = OutgoingEvent(target, event, key, None, batch.metadata_of(index))
+            outgoing = OutgoingEvent(target, event, key, None, batch._metadata_of(index))
             await consumer.for_next_stage(outgoing).send(consumer.system)
             # Do not reply to the sender here. The forwarded event carries the reply address, so the
             # worker that handles it will reply.
@@ -162,9 +162,9 @@ class _Side:
         """
         event = kept.event
         topic = self._stream.topic
-        if topic.has_serde and event.type.startswith(SERDE):
+        if topic._has_serde and event.type.startswith(SERDE):
             data = event.value.encode("latin-1")
-            return topic.deserialized(data, event.type.removeprefix(SERDE), kept.metadata)
+            return topic._deserialized(data, event.type.removeprefix(SERDE), kept.metadata)
         return self._codec.decode(Encoded(event.type, event.value.encode()))
 
 
@@ -234,9 +234,9 @@ class DurableJoin:
             store_type=partial(JoinStore, rules=rules, topics=(left.name, right.name)),
         )
         tables = cast("AssignedTables | None", own.tables)
-        self.tables: Final = tables or AssignedTables(app.tables, agent, own, advance_watermarks)
+        self.tables: Final = tables or AssignedTables(app._tables, agent, own, advance_watermarks)
         _check_agent(own, self.tables)
-        app.tables.add_join(self.definition, agent)
+        app._tables.add_join(self.definition, agent)
 
         count_partitions = own.system.groups.broker.count_partitions
         most = max(map(count_partitions, (*left.topic.parts, *right.topic.parts)))
@@ -248,8 +248,8 @@ class DurableJoin:
         # Add the types of the agent's original topic to the codec of the join's internal topic. The
         # agent will now read the internal topic, so its replies are encoded with that codec.
         target.serve(own.topic.codec)
-        target.derive_from(agent.topic.name)
-        target.is_undivided &= left.topic.is_undivided and right.topic.is_undivided
+        target._derive_from(agent.topic.name)
+        target._is_undivided &= left.topic._is_undivided and right.topic._is_undivided
         self.consumer: Final = EventConsumer(target, own.group, rules=own.rules)
         self.consumer.default_kind = self
         self.consumer.tables = self.tables
@@ -275,7 +275,7 @@ class DurableJoin:
     def _start(self, side: _Side) -> None:
         name = f"join of {side.consumer.group}"
         attempts = Attempts(name, lambda: side.consumer, partial(side.forward, self))
-        self.consumer.topic.app.connected().run(name, attempts.run)
+        self.consumer.topic.app._connected().run(name, attempts.run)
 
     # ------------------------------------------------------------ handling events
 
@@ -301,7 +301,7 @@ class DurableJoin:
             reason = f"it is not an event of {' or '.join(self._sides)}"
             position.dead_letter(event, self.definition.where, reason, Loss.UNDECODABLE)
             return []
-        new = KeptEvent(event, position.key, position.batch.metadata_of(position.in_batch))
+        new = KeptEvent(event, position.key, position.batch._metadata_of(position.in_batch))
         if event.entry:
             # This stored event has expired without a partner, so pair it with None. If it comes
             # from the store's periodic cleanup, also remove it from the store. If it is a dead
@@ -378,7 +378,7 @@ class DurableJoin:
             self.tables.fail(error)
             return
         for event, key, metadata in kept_events:
-            encoded = self.consumer.topic.parts[0].encode(event)
+            encoded = self.consumer.topic.parts[0]._encode(event)
             yield TickMessage(encoded._replace(headers=metadata.headers), key, metadata.timestamp)
 
 

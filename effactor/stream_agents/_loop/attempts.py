@@ -117,7 +117,7 @@ class Attempts:
         self._name = name
         self._consumer = consumer
         self._function = function
-        self._here = consumer().topic.app.connected()
+        self._here = consumer().topic.app._connected()
         self._observer = self._here.system.stream_observer
         self._loses_commit: Callable[[], bool] | None = None
         if self._observer is not None and is_agent:
@@ -265,7 +265,7 @@ class Attempts:
         seconds = failed.attempts.failed(self._name, f"handling {event.id}", error)
         if seconds is not None and not isinstance(error, WrongTime | OutOfOrder):
             self._report(error)
-            consumer.retry_after(min(seconds, consumer.topic.app.connected().longest_pause))
+            consumer.retry_after(min(seconds, consumer.topic.app._connected().longest_pause))
             return
         # We are giving up on this event, so forget its failed attempts. If an operator resends it
         # later, it has the same id, and its count must start from zero.
@@ -283,7 +283,7 @@ class Attempts:
         if starts is None or starts.handled != consumer.handled:
             starts = _FailedStarts(consumer.handled, consumer.attempts(), _FIRST_PAUSE)
         self._failed_starts = starts._replace(pause=min(2 * starts.pause, _LONGEST_PAUSE))
-        longest = consumer.topic.app.connected().longest_pause
+        longest = consumer.topic.app._connected().longest_pause
         is_final = isinstance(error, OutOfOrder | JoinRefused)
         # Only `App.test_context` sets a finite `longest_pause`, so this detects a test. In a test
         # we limit the number of restarts, because the test would otherwise never end.

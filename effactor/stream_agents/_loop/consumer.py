@@ -111,7 +111,7 @@ class EventConsumer:
         self.group: Final = group
         self.concurrency: Final = concurrency
         self.rules: Final = rules
-        self.system: Final[Services] = topic.app.connected().system
+        self.system: Final[Services] = topic.app._connected().system
         self.tables: AgentTables | None = None  # shared by all consumers of the same agent
         self.default_kind: DefaultKind = _PlainEvents()
         # The handlers for messages that are not ordinary events, such as resent dead letters. The
@@ -133,8 +133,8 @@ class EventConsumer:
         # In a join, one event can yield several pairs. This holds the functions that will create
         # the current event's remaining pairs.
         self.later_items: Final[deque[Callable[[], Any]]] = deque()
-        self.asks: Final[OpenAsks] = OpenAsks(topic.send_reply)
-        self.decoder: Final = topic.decoder(self.system, self.asks)
+        self.asks: Final[OpenAsks] = OpenAsks(topic._send_reply)
+        self.decoder: Final = topic._decoder(self.system, self.asks)
         self.listed: Final = EventList(self.system.loop, self.wake)
         self._carrier = self.system.carrier
         self._observer = self.system.stream_observer
@@ -170,7 +170,7 @@ class EventConsumer:
         self.member: Final[ConsumerMember] = self._members[0]
         # If the app is stopping, it may already have called `end` on all its consumers. It would
         # miss this new consumer, so call `end` ourselves.
-        if topic.app.connected().is_stopping:
+        if topic.app._connected().is_stopping:
             self.end()
 
     def forward_to(self, following: EventConsumer) -> None:
@@ -640,7 +640,7 @@ class EventConsumer:
         self.rewind()
         if self._waiting.first_batches().get(failed.partition) is failed:
             self._waiting.pause(failed)
-            here = self.topic.app.connected()
+            here = self.topic.app._connected()
             here.run(f"pause of {self.group}", partial(self._pause, failed, seconds))
 
     async def _pause(self, failed: TakenBatch, seconds: float) -> None:

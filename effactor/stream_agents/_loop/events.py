@@ -41,7 +41,7 @@ class Event(Generic[V]):
         """Capture the event that *consumer* has just read."""
         _, batch, number = position = consumer.position
         self.value: V = value
-        self.key: Any = consumer.topic.key_from(position.key)
+        self.key: Any = consumer.topic._key_from(position.key)
         origin = consumer.origin()
         self.topic: str = origin.topic
         self.partition: int = origin.partition
@@ -63,7 +63,7 @@ class Event(Generic[V]):
     @property
     def headers(self) -> dict[str, bytes | None]:
         """The headers that the sender has set. If a name repeats, its last value is used."""
-        return dict(self._batch.metadata_of(self._number_in_batch).headers)
+        return dict(self._batch._metadata_of(self._number_in_batch).headers)
 
     async def reply(self, value: Any) -> None:
         """Reply to the sender of this event, if the sender is still waiting for a reply.

@@ -102,7 +102,7 @@ class EventDecoder:
             if self._deserialize is None:
                 return message
             self.data = message
-            return self._deserialize(message, batch.topic, batch.metadata_of(index))
+            return self._deserialize(message, batch.topic, batch._metadata_of(index))
         except Undecodable as error:
             observer = self._system.stream_observer
             is_asked = self._asks is not None and number in self._asks.waiting

@@ -107,13 +107,13 @@ async def send(
 ) -> None:
     """Publish a message. Inside an agent, defer it until the current event is acknowledged.
 
-    To forward an event with its timestamp and headers, pass `Batch.metadata_of(...)` as *metadata*.
+    To forward an event with its timestamp and headers, pass `Batch._metadata_of(...)` as *metadata*.
     """
     if system.count_send():
         await system.let_others_run()
     broker = system.groups.broker
     event = active_attempt()
-    key = topic.key_of(message, key)
+    key = topic._key_of(message, key)
     last = CURRENT_ATTEMPT.get()
     if last is not None and last.has_failed:
         what = f"nothing is sent to {topic.name}: the event that started this task has failed"

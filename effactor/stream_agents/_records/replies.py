@@ -49,11 +49,11 @@ _REPLY_HINT: Final = f"{_HINT}, and that of the replies with `-> AsyncIterator[.
 
 def with_envelope_support(codec: Codec) -> Codec:
     """Extend *codec* so that it can also encode its types inside a `TopicEnvelope`."""
-    encode = partial(_envelope_to_json, codec.with_hint(_REPLY_HINT))
+    encode = partial(_envelope_to_json, codec._with_hint(_REPLY_HINT))
     extended = codec.with_(
         TopicEnvelope, name=ENVELOPE_NAME, encode=encode, decode=_envelope_from_json
     )
-    return extended.with_hint(_HINT)
+    return extended._with_hint(_HINT)
 
 
 def _envelope_to_json(codec: Codec, envelope: TopicEnvelope) -> dict[str, object]:

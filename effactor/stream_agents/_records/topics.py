@@ -111,8 +111,8 @@ class AppTopic(Generic[V]):
         check_type(where, "key_serializer", key_serializer, Serde | None, _KEY_SERDE)
         self.app: Final = app
         self.topics: Final = names
-        self.value_type: Final[Any] = _type_of_values(where, value_type)  #: :meta private:
-        self.key_type: Any = key_type  #: :meta private:
+        self._value_type: Final[Any] = _type_of_values(where, value_type)
+        self._key_type: Any = key_type
         # For Faust, `value_type=str` means strings in JSON. The name "text" leaves no such doubt.
         self._may_warn_of_quotes = value_type is str and value_serializer is None
         self._where = f"topic {names[0]!r}"
@@ -125,14 +125,14 @@ class AppTopic(Generic[V]):
 
         if isinstance(value_type, Codec):
             codec = value_type
-        elif self.value_type is object:
-            codec = Codec().with_subclasses_of(Record)
+        elif self._value_type is object:
+            codec = Codec()._with_subclasses_of(Record)
         else:
-            codec = Codec(self.value_type)
-        self.codec: Codec = codec.including(app.codec)
-        self._typed = topic(names[0], self.value_type, codec=self.codec)
+            codec = Codec(self._value_type)
+        self.codec: Codec = codec._including(app.codec)
+        self._typed = topic(names[0], self._value_type, codec=self.codec)
 
-        stored: Any = self.value_type if value_serializer is None else bytes
+        stored: Any = self._value_type if value_serializer is None else bytes
         self.plain: Final[Topic[Any]] = replace(self._typed, type=stored)
         accepted = object if stored is object else stored | TopicEnvelope
         number = 1 if partitions is None else whole_number(where, "partitions", partitions)
@@ -140,9 +140,9 @@ class AppTopic(Generic[V]):
             topic(name, accepted, partitions=number, codec=self.codec) for name in names
         )
         # Whether each of our topics, and each topic before it, is declared with one partition.
-        self.is_undivided: bool = partitions == 1  #: :meta private:
+        self._is_undivided: bool = partitions == 1
         self.serve()
-        app.reply_rules.define(names, has_serde=self.has_serde)
+        app._reply_rules.define(names, has_serde=self._has_serde)
 
     @property
     def name(self) -> str:
@@ -150,19 +150,13 @@ class AppTopic(Generic[V]):
         return self.topics[0]
 
     @property
-    def is_single(self) -> bool:
-        """Whether one worker gets all events, so that they may use any key of a table.
-
-        :meta private:
-        """
-        return self.is_undivided and len(self.topics) == 1
+    def _is_single(self) -> bool:
+        """Whether one worker gets all events, so that they may use any key of a table."""
+        return self._is_undivided and len(self.topics) == 1
 
     @property
-    def has_serde(self) -> bool:
-        """Whether this topic has a `value_serializer`.
-
-        :meta private:
-        """
+    def _has_serde(self) -> bool:
+        """Whether this topic has a `value_serializer`."""
         return self._value_format is not None
 
     def serve(self, *types: Any) -> None:
@@ -173,57 +167,43 @@ class AppTopic(Generic[V]):
         codec = with_envelope_support(self.codec)
         self.parts = tuple(replace(each, codec=codec, external=True) for each in self.parts)
 
-    def derive_from(self, source: str) -> None:
-        """Mark this topic as a repartition topic for the events of the topic *source*.
-
-        :meta private:
-        """
+    def _derive_from(self, source: str) -> None:
+        """Mark this topic as a repartition topic for the events of the topic *source*."""
         self.parts = tuple(replace(each, source=source) for each in self.parts)
 
-    def repartitioned(self, name: str, partitions: int, *, is_mapped: bool) -> AppTopic[Any]:
+    def _repartitioned(self, name: str, partitions: int, *, is_mapped: bool) -> AppTopic[Any]:
         """Define the repartition topic to which `group_by` forwards this topic's events.
 
         Args:
             name: The name of the new topic.
             partitions: The new topic's partition count.
             is_mapped: Whether a step such as `map` may have changed the events' values.
-
-        :meta private:
         """
         if is_mapped:
             target = AppTopic[Any](self.app, (name,), object, partitions)
         else:
             serde = None if self._value_format is None else self._value_format.serde
-            target = AppTopic[Any](self.app, (name,), self.value_type, partitions, None, serde)
+            target = AppTopic[Any](self.app, (name,), self._value_type, partitions, None, serde)
             target._subject_topic = self._subject_topic or self.name
             target._may_warn_of_quotes = False
         target.serve(self.codec)
-        target.derive_from(self.name)
-        target.is_undivided &= self.is_undivided
+        target._derive_from(self.name)
+        target._is_undivided &= self._is_undivided
         return target
 
     # ------------------------------------------------------------ reading records
 
-    def decoder(self, system: Services, asks: OpenAsks | None) -> EventDecoder:
-        """Create a decoder for this topic's events. Each reader needs its own decoder.
-
-        :meta private:
-        """
-        deserialize = self.deserialized if self.has_serde else None
+    def _decoder(self, system: Services, asks: OpenAsks | None) -> EventDecoder:
+        """Create a decoder for this topic's events. Each reader needs its own decoder."""
+        deserialize = self._deserialized if self._has_serde else None
         return EventDecoder(deserialize, system, asks, warns_of_quotes=self._may_warn_of_quotes)
 
-    def send_reply(self, name: str, reply: TopicEnvelope) -> Task[None] | None:
-        """Publish *reply* to the reply topic *name*, using this topic's codec.
+    def _send_reply(self, name: str, reply: TopicEnvelope) -> Task[None] | None:
+        """Publish *reply* to the reply topic *name*, using this topic's codec."""
+        return self.app._connected().replies.send(name, reply, self.parts[0].codec)
 
-        :meta private:
-        """
-        return self.app.connected().replies.send(name, reply, self.parts[0].codec)
-
-    def check_readable(self) -> None:
-        """Raise a TypeError if a `Serde` of the topic can only write.
-
-        :meta private:
-        """
+    def _check_readable(self) -> None:
+        """Raise a TypeError if a `Serde` of the topic can only write."""
         for field_format in (self._value_format, self._key_format):
             if field_format is not None and field_format.serde.deserializer is None:
                 raise TypeError(
@@ -231,110 +211,100 @@ class AppTopic(Generic[V]):
                     "deserializer; write Serde(serializer, deserializer)"
                 )
 
-    def deserialized(self, data: bytes | None, name: str, metadata: MessageMetadata) -> Any:
+    def _deserialized(self, data: bytes | None, name: str, metadata: MessageMetadata) -> Any:
         """Deserialize a value that was read from the topic *name*, if we have a `Serde`.
 
         Raises:
             Undecodable: If *data* is not a valid value for this topic.
             RegistryUnavailable: If the schema registry fails.
-
-        :meta private:
         """
         if data is None or self._value_format is None:
             return data
         value = self._value_format.deserialize(self._subject_topic or name, data, metadata.headers)
-        if value is not None and not isinstance(value, self._typed.classes):
+        if value is not None and not isinstance(value, self._typed._classes):
             reason = (
-                f"{self._where} has values of {format_type(self.value_type)}, but its deserializer "
+                f"{self._where} has values of {format_type(self._value_type)}, but its deserializer "
                 f"returned {quoted(value)}; give it from_dict=, or correct value_type="
             )
             raise Undecodable("", data, reason)
         return value
 
-    def key_from(self, key: Key | None) -> Any:
-        """Decode the broker's raw key into the key that the sender gave.
-
-        :meta private:
-        """
+    def _key_from(self, key: Key | None) -> Any:
+        """Decode the broker's raw key into the key that the sender gave."""
         if key is None:
             return None
         if self._key_format is not None and isinstance(key, str):
             return self._key_format.deserialize(self.name, key.encode(errors=ANY_BYTES), ())
-        if self.key_type is None:
+        if self._key_type is None:
             return key
         try:
-            return event_key_from(str(key), self.key_type)
+            return event_key_from(str(key), self._key_type)
         except ValueError as error:
             # The advice comes first, because a dead letter keeps only the start of a long error.
             raise ValueError(
                 f"{self._where}: correct key_type=, because the key {quoted(key)} is not a valid "
-                f"{format_type(self.key_type)} ({error})"
+                f"{format_type(self._key_type)} ({error})"
             ) from None
 
     # ------------------------------------------------------------ writing records
 
-    def outgoing(
+    def _outgoing(
         self,
         value: object,
         key: object,
         partition: int | None = None,
         metadata: MessageMetadata = NO_METADATA,
     ) -> OutgoingEvent:
-        """Validate and serialize a record, so that it is ready for the broker.
-
-        :meta private:
-        """
+        """Validate and serialize a record, so that it is ready for the broker."""
         if partition is not None:
             whole_number(self._where, "partition", partition, least=0)
-        key_type = self.key_type
+        key_type = self._key_type
         if key_type is not None and not isinstance(key, (get_origin(key_type) or key_type) | None):
             raise TypeError(
                 f"{self._where} must have keys of {format_type(key_type)}, got {quoted(key)}"
             )
         is_tombstone = value is None and key is not None
         if not is_tombstone:
-            self._typed.key_of(value)  # raises if the value has the wrong type
+            self._typed._key_of(value)  # raises if the value has the wrong type
         return self._serialized(value, key, partition, metadata)
 
-    def forwarded(
+    def _forwarded(
         self, source: AppTopic[Any], event: IncomingEvent, new_key: object
     ) -> OutgoingEvent:
         """Build the record that `group_by` or `through` forwards from *source* to this topic.
 
         *new_key* is the event's new key, or `SAME_KEY` to keep its existing key.
-
-        :meta private:
         """
         key = new_key
         if new_key is SAME_KEY:
             # Decode the key and encode it again. Producers may write equal keys differently, as
             # Faust does with models, and equal keys must meet in one partition.
-            key = source.key_from(event.key)
+            key = source._key_from(event.key)
         elif isinstance(new_key, bytes):
             raise TypeError(f"group_by: the key {quoted(key)} is bytes; return key.decode()")
-        if self._subject_topic and self.has_serde:
+        if self._subject_topic and self._has_serde:
             # Forward the original bytes. Serializing the value again would register a schema, and
             # would drop any fields that our serializer does not know.
             broker_key = None if key is None else self._key_text(key)
             return OutgoingEvent(self.parts[0], event.data, broker_key, None, event.metadata)
         if event.value is not None:
-            self._typed.key_of(event.value)  # raises if the value has the wrong type
+            self._typed._key_of(event.value)  # raises if the value has the wrong type
         return self._serialized(event.value, key, None, event.metadata)
 
     def _check_for_other_programs(self, value: object) -> None:
         """Refuse a value that only effactor would read correctly, by the header with its type."""
-        if type(value) is bytes and self.value_type is object:
+        if type(value) is bytes and self._value_type is object:
             raise TypeError(
                 f"{self._where} has JSON, so other programs would get {quoted(value)} in Base64; "
                 "send the value without encoding it, or declare the topic with value_type=bytes"
             )
-        if type(value) is bool and self.value_type is int:
+        if type(value) is bool and self._value_type is int:
             raise TypeError(f"{self._where} has messages of int, got {value}; send int(value)")
 
     def _key_text(self, key: object) -> Key:
         if not isinstance(key, bytes):
             return key_text(self._where, key)
-        if self.key_type is None:
+        if self._key_type is None:
             raise TypeError(
                 f"{self._where}: the key {quoted(key)} would arrive as text; send a string, or "
                 "declare the topic with key_type=bytes"
@@ -399,7 +369,7 @@ class AppTopic(Generic[V]):
             ConnectionError: If the topic has a `Serde` whose schema registry is unavailable.
         """
         metadata = checked_metadata(self._where, timestamp, headers)
-        await self.outgoing(value, key, partition, metadata).send(self.app.connected().system)
+        await self._outgoing(value, key, partition, metadata).send(self.app._connected().system)
 
     def stream(self, *, group: str | None = None) -> Stream[V]:
         """Return the new messages as a stream: `async for value in ...`.
@@ -413,7 +383,7 @@ class AppTopic(Generic[V]):
                 for a stream with all messages. The broker knows the group as `APP-GROUP`, unless
                 its name already begins with the app's id and a hyphen.
         """
-        self.check_readable()
+        self._check_readable()
         check_type("topic.stream", "group", group, str | None, "the name of a consumer group")
         if group == "":
             raise ValueError("topic.stream: group must be a name, got ''; write None for no group")
@@ -443,7 +413,7 @@ class TopicStream(Stream[V]):
     group: str | None
 
     @override
-    def begin(self) -> Running:
+    def _begin(self) -> Running:
         group = self._group_of_run()
         runs = [self._begin_part(part, group) for part in self.topic.parts]
         return runs[0] if len(runs) == 1 else merge_runs(runs)
@@ -458,21 +428,21 @@ class TopicStream(Stream[V]):
             nonlocal opened
             if opened is None:
                 opened = self._open(part, group)
-            return opened.pull()
+            return opened._pull()
 
         def close(_: None) -> None:
             if opened is not None:
-                opened.leave()
+                opened._leave()
 
         def taken() -> Acknowledge:
-            return nothing_to_acknowledge() if opened is None else opened.taken()
+            return nothing_to_acknowledge() if opened is None else opened._taken()
 
         return Running(AwaitSource(self, pull), Pure(None).map(close), taken)
 
     def _open(self, part: Topic[Any], group: str) -> OpenedMessages:
         app = self.topic.app
-        system = app.connected().system
-        decoder = self.topic.decoder(system, None)
+        system = app._connected().system
+        decoder = self.topic._decoder(system, None)
 
         def decode(member: ConsumerMember, batch: Batch, index: int) -> tuple[object] | tuple[()]:
             value = decoder.decode(member, batch, index)
@@ -485,12 +455,12 @@ class TopicStream(Stream[V]):
     def __aiter__(self) -> AsyncIterator[V]:
         part, *others = self.topic.parts
         if others:
-            return aiter(self.topic.app.connected().actor_system.items(self))
+            return aiter(self.topic.app._connected().actor_system.items(self))
         # With a single topic, iterate over its subscription directly instead of going through
         # `system.items`. The loop then subscribes immediately, and receives all events before the
         # app stops.
         return aiter(self._open(part, self._group_of_run()))
 
     @override
-    def describe(self) -> str:
+    def _describe(self) -> str:
         return f"events of {' '.join(self.topic.topics)}"

@@ -92,7 +92,7 @@ class AssignedTables:
         self._advance_watermarks = advance_watermarks
         self._app_tables = app_tables
         self._agent = agent
-        self._here = consumer.topic.app.connected()
+        self._here = consumer.topic.app._connected()
         self._system = consumer.system
         self._broker = consumer.system.groups.broker
         self._changelogs: dict[TableDefinition, Changelog] = {}
@@ -107,7 +107,7 @@ class AssignedTables:
         """Attach the tables to *consumer*, to which the agent now forwards its events."""
         self.consumer: EventConsumer = consumer
         self.sources: int = maxsize if consumer.previous else 1
-        self.allows_any_key: bool = consumer.topic.is_single
+        self.allows_any_key: bool = consumer.topic._is_single
         self._ticks = TickMember(self._system, consumer.member)
         consumer.other_kinds[Tick] = Ticks()
         self.is_verified.clear()
@@ -469,7 +469,7 @@ class AssignedTables:
         if len(topic.topics) > 1:
             what = f"its agent reads several topics, {topic!r}, which may have a key in common"
             raise ValueError(f"{where}: {what}; write stream.group_by()")
-        if topic.is_single and partitions > 1:
+        if topic._is_single and partitions > 1:
             raise ValueError(
                 f"{where}: {topic!r} is declared with one partition, so that events may use any "
                 f"key, but it has {partitions}; write stream.group_by(...), and use the event's key"

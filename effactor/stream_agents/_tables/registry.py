@@ -64,7 +64,7 @@ class TableRegistry:
         """Read all records from the broker."""
         latest = await self._broker.latest(self._topic)
         self._records = {
-            str(key): self._topic.decode(value) if isinstance(value, Encoded) else value
+            str(key): self._topic._decode(value) if isinstance(value, Encoded) else value
             for key, value in latest.items()
         }
 

@@ -65,7 +65,7 @@ class ValueCodec:
         hint = f"declare the type of its values, as in app.Table({table!r}, type=list[Order])"
         # `Codec` accepts only classes at the top level. Wrapping each value in a one-item list lets
         # us support any type annotation.
-        self._declared = Codec(list[accepted]).with_hint(hint)
+        self._declared = Codec(list[accepted])._with_hint(hint)
         self._codec = self._declared
         self._type = value_type
         self._has_registered_parts = False
@@ -77,11 +77,11 @@ class ValueCodec:
         Raises:
             TypeError: If a dataclass in the values has a public attribute that is not a field.
         """
-        self._codec = self._declared.including(registered)
+        self._codec = self._declared._including(registered)
         if self._class is int:  # return early, so that a table of counters does not import msgspec
             return
-        for cls in self._codec.classes_in(self._type):
-            if cls in self._codec.conversions:
+        for cls in self._codec._classes_in(self._type):
+            if cls in self._codec._conversions:
                 self._has_registered_parts = True
             elif (lost := lost_in_class(cast("Any", cls))) is not None:
                 raise TypeError(f"{self._where}: {lost.describe()}")
@@ -119,14 +119,14 @@ class ValueCodec:
     def round_trip(self, value: Any) -> tuple[bytes, Any]:
         """Return `json_of(value)`, and a new object that was decoded from that JSON."""
         try:
-            data, (copy,) = self._codec.round_trip("list", [value])
+            data, (copy,) = self._codec._round_trip("list", [value])
         except Unencodable as error:
             raise Unencodable(value, f"{self._where}: {error.reason}") from error
         return data[1:-1], copy
 
     def writes_as(self, value: Any, data: bytes) -> bool:
         """Return whether *value*, just decoded from *data*, is known to have that JSON again."""
-        return self._codec.writes_as("list", [value], b"[%b]" % data)
+        return self._codec._writes_as("list", [value], b"[%b]" % data)
 
     def encode(self, value: Any, known: bytes | None = None) -> bytes:
         """Return the JSON to store for *value*.
@@ -169,7 +169,7 @@ class ValueCodec:
                 raise Unencodable(value, f"{self._where}: {what}")
 
     def _search_first_value(self, value: object) -> None:
-        lost = lost_in_value(value, self._codec.conversions)
+        lost = lost_in_value(value, self._codec._conversions)
         if lost is not None:
             raise Unencodable(value, f"{self._where}: {lost.describe()}")
         self._has_searched_value = True

@@ -45,7 +45,7 @@ WRONG_SIGNAL_TYPE: Final = Marker("WRONG_SIGNAL_TYPE")
 class Signals(Queue[Any]):  # type: ignore[misc]  # pyright: ignore[reportGeneralTypeIssues]
     """The queue of all signals with one name. Traces and errors call it "signal", not "queue"."""
 
-    KIND: ClassVar[str] = "signal"
+    _KIND: ClassVar[str] = "signal"
 
 
 class Contents:
@@ -70,7 +70,7 @@ class Contents:
         """Return the state of a queue, deferred or semaphore, creating it on first use."""
         rules = self._rules.get(handle)
         if rules is None:
-            rules = handle.empty_contents()
+            rules = handle._empty_contents()
             self._rules[handle] = rules
         return rules
 
@@ -127,7 +127,7 @@ class WaitInLine:
         line[self] = wanted
         return self.fiber.wait(self)
 
-    def cancel_wait(self) -> bool:
+    def _cancel_wait(self) -> bool:
         """Stop waiting, and resume any later waiters that this wait was blocking."""
         self._line.pop(self, None)
         settle(self.rules)
@@ -150,7 +150,7 @@ def deferred_get(operation: DeferredGet[Any, Any], fiber: Fiber) -> Any:
     if outcome is None:
 
         def describe() -> str:
-            return f"the value of {operation.deferred.describe()}"
+            return f"the value of {operation.deferred._describe()}"
 
         return WaitInLine(fiber, operation, rules, describe, fiber.resume_as).begin(rules.waiting)
     if isinstance(outcome, FailedWith):
@@ -183,7 +183,7 @@ def queue_put(operation: QueuePut, fiber: Fiber) -> Any:
             fiber.resume(None, partial(_undo, rules, rules.revoke, entry))
 
         def describe() -> str:
-            return f"room in {operation.queue.describe()}"
+            return f"room in {operation.queue._describe()}"
 
         wait = WaitInLine(fiber, operation, rules, describe, serve)
         return wait.begin(rules.putters, (operation.item, operation.priority))
@@ -201,7 +201,7 @@ def queue_get(operation: QueueGet[Any], fiber: Fiber) -> Any:
             fiber.resume(entry.item, partial(_undo, rules, rules.give_back, entry))
 
         def describe() -> str:
-            return f"an item of {operation.queue.describe()}"
+            return f"an item of {operation.queue._describe()}"
 
         return WaitInLine(fiber, operation, rules, describe, serve).begin(rules.getters)
     item = rules.take().item
@@ -234,7 +234,7 @@ def receive_signal(operation: Signal[Any], fiber: Fiber) -> Any:
             fiber.resume(value, partial(_undo, rules, rules.give_back, entry))
 
     def describe() -> str:
-        return f"the {queue.describe()}"
+        return f"the {queue._describe()}"
 
     wait = WaitInLine(fiber, QueueGet(queue), rules, describe, serve)
     return wait.begin(rules.getters)
@@ -258,7 +258,7 @@ def queue_done(operation: QueueDone, fiber: Fiber) -> None:
     rules: QueueState[WaitInLine] = fiber.owner.coordination.of(operation.queue)
     if not rules.done():
         raise RuntimeError(
-            f"done: no item of {operation.queue.describe()} is unfinished; call done once for each "
+            f"done: no item of {operation.queue._describe()} is unfinished; call done once for each "
             "get, and never with process, which calls it itself"
         )
     settle(rules)
@@ -273,7 +273,7 @@ def queue_join(operation: QueueJoin, fiber: Fiber) -> Any:
     def describe() -> str:
         unfinished = len(rules.items) + rules.in_progress
         jobs = "1 job" if unfinished == 1 else f"{unfinished} jobs"
-        return f"the end of {jobs} of {operation.queue.describe()}"
+        return f"the end of {jobs} of {operation.queue._describe()}"
 
     return WaitInLine(fiber, operation, rules, describe, fiber.resume).begin(rules.joiners)
 
@@ -296,7 +296,7 @@ def semaphore_acquire(operation: SemaphoreAcquire, fiber: Fiber) -> Any:
         fiber.resume(None, partial(_undo, rules, rules.release, permits))
 
     def describe() -> str:
-        return f"{format_permits(operation.permits)} of {operation.semaphore.describe()}"
+        return f"{format_permits(operation.permits)} of {operation.semaphore._describe()}"
 
     wait = WaitInLine(fiber, operation, rules, describe, serve)
     return wait.begin(rules.waiting, operation.permits)

@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 class _LimitSemaphore(Semaphore):  # type: ignore[misc]  # pyright: ignore[reportGeneralTypeIssues]
     """A semaphore that appears as "limit" in traces and error messages."""
 
-    KIND: ClassVar[str] = "limit"
+    _KIND: ClassVar[str] = "limit"
 
 
 @dataclass(slots=True)

@@ -55,11 +55,11 @@ class Request:
             cancel the work for the result. Its exceptions are logged.
     """
 
-    began: tuple[str, float] | None = None  #: :meta private:
-    fiber: Fiber | None = None  #: :meta private:
-    delays_interrupt: Callable[[], bool] | None = None  #: :meta private:
-    timer: Request | None = None  #: :meta private:
-    on_outcome: Callable[[Exit[Any, Any]], None] | None = None  #: :meta private:
+    _began: tuple[str, float] | None = None
+    _fiber: Fiber | None = None
+    _delays_interrupt: Callable[[], bool] | None = None
+    _timer: Request | None = None
+    _on_outcome: Callable[[Exit[Any, Any]], None] | None = None
 
     def __init__(
         self, stepper: _Stepper, operation: Any, settle: Callable[[Exit[Any, Any]], object]
@@ -99,8 +99,8 @@ class Request:
 
     def _end(self, outcome: Exit[Any, Any]) -> None:
         self._close()
-        if self.on_outcome is not None:
-            self.on_outcome(outcome)
+        if self._on_outcome is not None:
+            self._on_outcome(outcome)
         self._settle(outcome)
         self._stepper.run_until_waiting()
 
@@ -111,15 +111,12 @@ class Request:
             )
         self.is_open = False
         del self._stepper.open_requests[self]
-        if self.timer is not None:
-            self.timer.cancel()
+        if self._timer is not None:
+            self._timer.cancel()
 
-    def cancel_wait(self) -> bool:
-        """Cancel the request, because its program was interrupted. The engine calls it.
-
-        :meta private:
-        """
-        if self.delays_interrupt is not None and self.delays_interrupt():
+    def _cancel_wait(self) -> bool:
+        """Cancel the request, because its program was interrupted. The engine calls it."""
+        if self._delays_interrupt is not None and self._delays_interrupt():
             return False  # the interrupt takes effect once the request has been answered
         if self.is_open:
             self._close()
@@ -134,7 +131,7 @@ class Request:
 
     def cancel(self) -> None:
         """Cancel the request of a timer. The engine calls it."""
-        self.cancel_wait()
+        self._cancel_wait()
 
     def describe(self) -> str:
         """Describe the operation, for example as `ask /inventory Look('tea')`."""
@@ -174,7 +171,7 @@ def _request(operation: Any, fiber: Fiber) -> Any:
             fiber.resume_as(outcome)
 
     request = Request(fiber.owner, operation, settle)
-    request.fiber = fiber
+    request._fiber = fiber
     fiber.owner.announce(request)
     match at_once:  # if the request is already complete, continue without suspending the fiber
         case [Succeeded(value)]:
@@ -260,7 +257,7 @@ class _AskTimeouts:
 
         suspended = _request(ask, fiber)
         if isinstance(fiber.pending, Request):
-            fiber.pending.on_outcome = remember
+            fiber.pending._on_outcome = remember
         return suspended
 
     def _next_reply(self, operation: NextReply[Any, Any], fiber: Fiber) -> Any:
@@ -273,7 +270,7 @@ class _AskTimeouts:
         suspended = _request(operation, fiber)
         stream = self._streams.get(id(replies))
         if stream is not None and isinstance(fiber.pending, Request):
-            fiber.pending.on_outcome = forget_at_the_end
+            fiber.pending._on_outcome = forget_at_the_end
             _limit_wait(fiber, replies.ref.path, replies.message, stream.seconds)
         return suspended
 
@@ -290,10 +287,10 @@ def _limit_wait(fiber: Fiber, target: str, message: object, seconds: float | Non
 
     def expire() -> None:
         if request.is_open:  # this call is queued, so the request may have ended meanwhile
-            request.cancel_wait()
+            request._cancel_wait()
             fiber.resume_failed(AskTimeout(target, message, seconds))
 
-    request.timer = fiber.owner.call_later(
+    request._timer = fiber.owner.call_later(
         seconds, expire, TimeoutLabel(f"timeout of {request.describe()}")
     )
 
@@ -318,7 +315,7 @@ class _Stepper(VirtualOwner):
             if self._on_request is not None:
                 self._on_request(request)
         except BaseException:
-            request.cancel_wait()
+            request._cancel_wait()
             raise
 
     @override
@@ -384,19 +381,8 @@ class Stepping(Generic[A, E]):
         """The operations for which the program waits, in order; parallel branches have several."""
         return tuple(self._stepper.open_requests)
 
-    @property
-    def fiber(self) -> Fiber:
-        """The fiber of the whole program.
-
-        :meta private:
-        """
-        return self._fiber
-
-    def continue_after(self, action: Callable[[], object]) -> None:
-        """Call *action*, then run the fibers that it has woken until they wait again.
-
-        :meta private:
-        """
+    def _continue_after(self, action: Callable[[], object]) -> None:
+        """Call *action*, then run the fibers that it has woken until they wait again."""
         self._stepper.run_until_waiting(action)
 
     def interrupt(self) -> None:

@@ -94,7 +94,7 @@ def packed_encoding(link: CallLink) -> LinkPacket | str:
     """
     encoding = encoding_of(link.system)
     try:
-        return link.copier.dump((encoding.renames, dict(encoding.codec.conversions)))
+        return link.copier.dump((encoding.renames, dict(encoding.codec._conversions)))
     except TypeError as error:
         return str(error)
 

@@ -87,8 +87,8 @@ class HostPlacement:
             }
             made: Any = type(title, (ActorProxy,), kept)
             made.__effactor_placed__ = kind if is_class else Actor
-            if hasattr(kind, "message_of"):
-                made.message_of = staticmethod(kind.message_of)
+            if hasattr(kind, "__effactor_message_of__"):
+                made.__effactor_message_of__ = staticmethod(kind.__effactor_message_of__)
             if is_class:
                 made.__effactor_behavior__.priority_of = kind.__effactor_behavior__.priority_of
             self._classes[key] = made

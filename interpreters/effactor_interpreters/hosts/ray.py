@@ -337,11 +337,8 @@ class RayHosts(Hosts):
         self._class = self._ray.remote(**self._options, max_restarts=0)(EffactorHost)
 
     @override
-    def placement(self, system: System) -> Placement:
-        """Create the object that assigns a system's actors to these hosts.
-
-        :meta private:
-        """
+    def _placement(self, system: System) -> Placement:
+        """Create the object that assigns a system's actors to these hosts."""
         # Imported here, so that this class can be imported without the optional dependency
         # cloudpickle.
         from effactor_interpreters.hosts.placed_actors import HostPlacement
@@ -349,11 +346,8 @@ class RayHosts(Hosts):
         return HostPlacement(system, self)
 
     @override
-    async def start(self) -> RunningHost:
-        """Start one Ray actor. The system calls this.
-
-        :meta private:
-        """
+    async def _start(self) -> RunningHost:
+        """Start one Ray actor. The system calls this."""
         if not self._ray.is_initialized():
             raise RuntimeError("RayHosts needs a cluster: call ray.init() before the first spawn")
         # Check that `atexit` has the private function that the host needs. We check in this

@@ -81,7 +81,7 @@ def write(value: object, codec: Codec) -> Encoded:
         Unencodable: If decoding would not give back an equal value.
     """
     cls = class_of(value)
-    if not codec.supports(cls):
+    if not codec._supports(cls):
         codec = codec_of((cls,), codec)
     return codec.encode(value)
 

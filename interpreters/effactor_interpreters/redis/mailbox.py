@@ -137,7 +137,7 @@ class _RedisInbox(Inbox):
         self._is_closed = False
 
     @override
-    def serve(self, actor: Cell) -> None:
+    def _set_owning_cell(self, actor: Cell) -> None:
         self._cell = actor
         self._client = clients_of(actor.system).client(self._settings.url, self._settings)
         self._codec = _codec_for(actor)

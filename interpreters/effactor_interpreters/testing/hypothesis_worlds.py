@@ -160,11 +160,8 @@ class World:
         self._context: object = None
 
     @property
-    def tokens(self) -> tuple[str, ...]:
-        """The tokens of the runs so far.
-
-        :meta private:
-        """
+    def _tokens(self) -> tuple[str, ...]:
+        """The tokens of the runs so far."""
         return tuple(self._ran)
 
     # The overloads overlap, because the result type `A` could itself be a coroutine. Type checkers

@@ -263,7 +263,7 @@ def fixtures(item: Internals, sim: Simulation, call: _Caller) -> Generator[None]
     if "sim" not in item.fixturenames:
         # A test without `sim` may try to run the event loop itself, as with `run_until_complete`.
         # Forward these calls to the simulation.
-        cast("SimulatedLoop", asyncio.get_running_loop()).allow_test_to_run(sim.run_coroutine)
+        cast("SimulatedLoop", asyncio.get_running_loop()).allow_test_to_run(sim._run_coroutine)
     failed: BaseException | None = None
     try:
         _empty_tmp_path(item)
@@ -358,11 +358,11 @@ def _synchronous(function: Callable[..., Any], sim: Simulation) -> Callable[...,
             over.set_result(None)
             await tasks[0]
 
-        yield sim.run_coroutine(run(), name, made)
-        sim.run_coroutine(end(), f"end of {name}")
+        yield sim._run_coroutine(run(), name, made)
+        sim._run_coroutine(end(), f"end of {name}")
 
     def make(**arguments: Any) -> Any:
-        return sim.run_coroutine(function(**arguments), name)
+        return sim._run_coroutine(function(**arguments), name)
 
     return make_and_end if isasyncgenfunction(function) else make
 
@@ -373,7 +373,7 @@ def run_test_case(item: Internals, sim: Simulation) -> None:
     case = item.instance
 
     def run(coroutine: Coroutine[Any, Any, Any], **_context: object) -> Any:
-        return sim.run_coroutine(coroutine)
+        return sim._run_coroutine(coroutine)
 
     # This object replaces the `asyncio.Runner` that `IsolatedAsyncioTestCase` would create.
     runner = SimpleNamespace(get_loop=asyncio.get_running_loop, run=run)
@@ -427,7 +427,7 @@ class WithFixtures:
                     value.test = _no_subtest
             names = item._fixtureinfo.argnames
             value = call(partial(item.obj, **{name: item.funcargs[name] for name in names}))
-            return sim.run_coroutine(value) if inspect.iscoroutine(value) else value
+            return sim._run_coroutine(value) if inspect.iscoroutine(value) else value
 
 
 class Plain:

@@ -293,7 +293,7 @@ class Line(BrokerBackend):
         if self.is_cut:
             return
         if topic.name == "deals":
-            self.bank.published(topic.partition_of(key), message)
+            self.bank.published(topic._partition_of(key), message)
         self.bank.broker.publish(topic, message, key, sender, metadata=metadata)
 
     def prepare(

@@ -39,7 +39,7 @@ DEAD_LETTER: Final = StoredDeadLetter(
     id="items/0/3",
     reason="no",
     key=7,
-    message=ITEMS.encode(Item("tea"))._replace(headers=[]),
+    message=ITEMS._encode(Item("tea"))._replace(headers=[]),
     time=TIME,
     entry="items/0/3/shop",
     timestamp=TIME,

@@ -318,7 +318,7 @@ class FaustSwitch:
         found = (await self._connection.latest(self._topic)).get(_KEY)
         if found is None:
             return None
-        return msgspec.json.decode(self._topic.decode(found), type=SwitchPoint)
+        return msgspec.json.decode(self._topic._decode(found), type=SwitchPoint)
 
     async def _store(self, point: SwitchPoint) -> SwitchPoint:
         """Store *point*, unless a worker has stored this switch already. Return the valid point.

@@ -153,7 +153,7 @@ def write(
     elif type(message) is TopicEnvelope:
         value = _reply_value(topic, message)
     else:
-        encoded = topic.encode(message)
+        encoded = topic._encode(message)
         value = encoded.data
         if encoded.type_name:
             headers[TYPE] = encoded.type_name.encode()
@@ -186,7 +186,7 @@ def _reply_value(topic: Topic[Any], reply: TopicEnvelope) -> bytes:
 
 def has_envelopes(topic: Topic[Any]) -> bool:
     """Return whether *topic*'s readers understand request and reply envelopes."""
-    return topic.external or TopicEnvelope in topic.classes
+    return topic.external or TopicEnvelope in topic._classes
 
 
 def read(record: KafkaRecord, *, opens: bool) -> tuple[Any, Key | None]:
@@ -411,7 +411,7 @@ def resent(record: KafkaRecord, dead_letter: StoredDeadLetter) -> OutgoingRecord
     left_out = {_DEAD_LETTER_REASON, _DEAD_LETTER_KEY}
     return OutgoingRecord(
         topic=Topic(dead_letter.topic, object, None, 1, Codec()),
-        value=None if dead_letter.message.is_tombstone else record.value(),
+        value=None if dead_letter.message._is_tombstone else record.value(),
         key=by_name[_DEAD_LETTER_KEY],
         headers={},
         partition=dead_letter.partition,

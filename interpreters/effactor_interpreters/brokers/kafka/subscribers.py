@@ -129,7 +129,7 @@ class TopicSubscribers:
         message, key = read(record, opens=has_envelopes(subscribed.topic))
         if type(message) is Resent:  # a resent dead letter is meant only for its consumer group
             return
-        if subscribed.topic.compact and type(message) is Encoded and message.is_tombstone:
+        if subscribed.topic.compact and type(message) is Encoded and message._is_tombstone:
             message = None
         for listener in tuple(self.listeners):
             if listener.wants(name):

@@ -261,7 +261,7 @@ class Requests:
 
     def fiber_at(self, position: str) -> Fiber:
         """Return the fiber that is waiting for the step at *position*."""
-        fiber = self._open[position].request.fiber
+        fiber = self._open[position].request._fiber
         assert fiber is not None
         return fiber
 
@@ -365,8 +365,8 @@ class Requests:
             # Warn even if a permit is free. The same code waits for ever once enough runs execute
             # it at the same time, which a test rarely does.
             if not self._run.is_quiet() and self._held.encloses(name, step.key):
-                assert request.fiber is not None
-                self._run.warn_of_own_permit(request.fiber, nesting_reason(name))
+                assert request._fiber is not None
+                self._run.warn_of_own_permit(request._fiber, nesting_reason(name))
             self._held.add(name, step.key)
         elif isinstance(step.operation, ReturnPermit):
             self._tickets.pop(step.operation.ticket, None)
@@ -457,17 +457,17 @@ class Requests:
         """Handle a request from the program: answer it now, or register it to wait for an event."""
         operation = request.operation
         kind = class_of(operation)
-        assert request.fiber is not None
-        branch = cast("NumberedBranch", request.fiber.branch)
+        assert request._fiber is not None
+        branch = cast("NumberedBranch", request._fiber.branch)
         shared_key = None
         # `begin_step` must be called before `advance_error_point`. `begin_step` raises if a `retry`
         # contains a second step, and the journal stores how many `advance_error_point` calls
         # preceded that error. If the user then fixes the code, a replay re-raises the stored error
         # in that step's `advance_error_point` call, before the step can start.
-        if kind in _COUNTED_IN_RETRY and request.fiber.retry is not None:
-            shared_key = begin_step(request.fiber, request.describe(), is_call=is_call(operation))
+        if kind in _COUNTED_IN_RETRY and request._fiber.retry is not None:
+            shared_key = begin_step(request._fiber, request.describe(), is_call=is_call(operation))
         if kind in _WAITS:
-            self.error_guard.advance_error_point(request.fiber)
+            self.error_guard.advance_error_point(request._fiber)
         if kind in _ALL_STEPS:
             self._begin_step(request, branch, shared_key)
         elif kind is operations.Sleep:
@@ -548,7 +548,7 @@ class Requests:
         self, request: Request, branch: NumberedBranch, shared_key: SharedKey | None
     ) -> None:
         operation = request.operation
-        assert request.fiber is not None
+        assert request._fiber is not None
         identity = _ALL_STEPS[class_of(operation)](operation, self._values)
         encoded = ""
         try:
@@ -568,7 +568,7 @@ class Requests:
                 f"`{request.describe()}` cannot start, because {advice}"
             ) from None
         # This follows the refusal, so that fixed code raises a stored refusal at the same point.
-        self.error_guard.advance_error_point(request.fiber)
+        self.error_guard.advance_error_point(request._fiber)
 
         def described(entry: JournalEntry) -> JournalEntry:
             entry = entry._replace(text=request.describe(), arguments=shown_arguments(operation))
@@ -606,8 +606,8 @@ class Requests:
             shared_key.rejected_results = step.rejected_results
         self._open[position] = _OpenRequest(request, entry, step, shared_key, identity.arguments)
         self._new_steps[position] = step
-        request.began = identity.name, self._run.time
-        request.delays_interrupt = partial(self._cancel_step, position)
+        request._began = identity.name, self._run.time
+        request._delays_interrupt = partial(self._cancel_step, position)
 
     def _cancel_step(self, position: str) -> bool:
         """Cancel the step at *position*. Return whether the fiber must wait for the step to end."""
@@ -663,7 +663,7 @@ class Requests:
             fire=partial(self._end_cron, request, stored_cron) if sleep.cron else request.answer,
             timers=self.timers,
             is_outdated=is_outdated,
-            paused=request.fiber if sleep.is_pause else None,
+            paused=request._fiber if sleep.is_pause else None,
         )
         self.timers.add(timer)
 
@@ -671,7 +671,7 @@ class Requests:
             timer.cancel()
             self._note_cancelled(entry)
 
-        request.began = timer.text, self._run.time
+        request._began = timer.text, self._run.time
         request.on_cancel = cancel
 
     def _end_cron(self, request: Request, stored_cron: str) -> None:
@@ -708,7 +708,7 @@ class Requests:
             self._close_wait(position, name)
             self._note_cancelled(entry)
 
-        request.began = entry.name, self._run.time
+        request._began = entry.name, self._run.time
         request.on_cancel = cancel
         self._deliver(name)
 

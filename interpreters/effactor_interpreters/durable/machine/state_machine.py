@@ -191,7 +191,7 @@ class _RunContents(Contents):
         user = self._programs.users.setdefault(handle, self._run)
         if user != self._run:
             self._refuse(
-                f"it uses {handle.describe()}, as the run {quoted(user)} does, but runs cannot "
+                f"it uses {handle._describe()}, as the run {quoted(user)} does, but runs cannot "
                 "share one; create it inside the program, or use an actor"
             )
         return super().of(handle)
@@ -536,7 +536,7 @@ class Machine:
     @property
     def fiber(self) -> Fiber | None:
         """The fiber of the program, once it has started."""
-        return None if self._stepping is None else self._stepping.fiber
+        return None if self._stepping is None else self._stepping._fiber
 
     # ------------------------------------------------------------ processing one event
 
@@ -836,7 +836,7 @@ class Machine:
             self._recorder.found.was_ignored = True
         else:
             self.timers.remove(timer)
-            self._stepping.continue_after(timer.fire)
+            self._stepping._continue_after(timer.fire)
 
     def _why_foreign_signal_is_undecodable(self, body: str) -> str:
         try:

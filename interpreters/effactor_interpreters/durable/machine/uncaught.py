@@ -703,7 +703,7 @@ def _end_enclosing_groups(fiber: Fiber) -> None:
     for branch in fiber_and_ancestors(fiber):
         group = group_of(branch)
         if group is not None and group.decided is None and group.fiber.cleanup == fiber.cleanup:
-            group.cancel_wait()
+            group._cancel_wait()
             frames.interrupt([other for other in group.branches() if other is not branch])
 
 

@@ -81,8 +81,8 @@ class PlainInput:
     value: object
 
     def message_for(self, actor: object) -> object:
-        """Wrap the input with the actor's `message_of` method, if the actor has that method."""
-        wrap = getattr(actor, "message_of", None)
+        """Wrap the input with the actor's `__effactor_message_of__`, if it has that method."""
+        wrap = getattr(actor, "__effactor_message_of__", None)
         return self.value if wrap is None else wrap(self.value)
 
     @override
@@ -91,7 +91,7 @@ class PlainInput:
 
 
 def messages_for(system: System, target: object, inputs: Iterable[object]) -> Iterable[object]:
-    """Wrap each input with the `message_of` method of the target's class, if it has that method.
+    """Wrap each input with `__effactor_message_of__` of the target's class, if it has that method.
 
     If *target* is a factory function, the class is not known yet, so return `PlainInput` objects.
     """
@@ -104,7 +104,7 @@ def messages_for(system: System, target: object, inputs: Iterable[object]) -> It
         kind = None if cell is None else type(cell.actor)
     elif not isinstance(target, type):
         return map(PlainInput, inputs)
-    wrap = getattr(kind, "message_of", None)
+    wrap = getattr(kind, "__effactor_message_of__", None)
     return inputs if wrap is None else map(wrap, inputs)
 
 
@@ -349,7 +349,7 @@ class EphemeralAsk(Fiber):
 
     # ------------------------------------------------------------ what the sender waits for
 
-    def cancel_wait(self) -> bool:
+    def _cancel_wait(self) -> bool:
         """Refuse to cancel the wait: an interrupted sender still waits until the actor stops."""
         return False
 

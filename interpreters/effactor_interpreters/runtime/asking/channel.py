@@ -130,11 +130,8 @@ class Channel(Pulled[A]):
     # ------------------------------------------------------------ called by the consumer
 
     @override
-    def pull(self) -> Iterator[A] | Future[Iterator[A]] | None:
-        """Return the available items, a future for more items, or None if the channel ended.
-
-        :meta private:
-        """
+    def _pull(self) -> Iterator[A] | Future[Iterator[A]] | None:
+        """Return the available items, a future for more items, or None if the channel ended."""
         if self._items:
             return self._take_available()
         if self._error is not None:
@@ -160,11 +157,8 @@ class Channel(Pulled[A]):
             self._consumer_wait.set_result(self._take_available())
 
     @override
-    def leave(self) -> None:
-        """Close the channel, and drop the waiting items.
-
-        :meta private:
-        """
+    def _leave(self) -> None:
+        """Close the channel, and drop the waiting items."""
         self.dropped += len(self._items)
         self._items.clear()
         self.close()
@@ -173,4 +167,4 @@ class Channel(Pulled[A]):
     def _on_abandoned(self) -> None:
         loop = self._loop
         if not self._is_closed and loop is not None and not loop.is_closed():
-            loop.call_soon_threadsafe(self.leave)
+            loop.call_soon_threadsafe(self._leave)

@@ -167,7 +167,7 @@ def fail_with_deadlock(reply: Reply, deadlock: Deadlock) -> None:
     """Fail an ask with *deadlock*. A program gets it as a defect (an unexpected exception)."""
     if isinstance(reply, FiberWait) and reply.fiber is not None:
         fiber = reply.fiber
-        reply.cancel_wait()
+        reply._cancel_wait()
         fiber.resume_died(deadlock)
     elif not reply.done():
         reply.set_exception(deadlock)

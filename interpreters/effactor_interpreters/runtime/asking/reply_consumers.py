@@ -39,47 +39,38 @@ T = TypeVar("T")
 
 
 class Pulled(Iterated[T]):
-    """A source of items. Streams read it in batches with `pull`, and `async for` item by item."""
+    """A source of items. Streams read it in batches with `_pull`, and `async for` item by item."""
 
-    def pull(self) -> Iterator[T] | Future[Iterator[T]] | None:
-        """Return the available items, a future for more items, or None if the source ended.
-
-        :meta private:
-        """
+    def _pull(self) -> Iterator[T] | Future[Iterator[T]] | None:
+        """Return the available items, a future for more items, or None if the source ended."""
         raise NotImplementedError
 
-    def taken(self) -> Callable[[], object]:
-        """Return a function that acknowledges all items taken so far.
-
-        :meta private:
-        """
+    def _taken(self) -> Callable[[], object]:
+        """Return a function that acknowledges all items taken so far."""
         return nothing_to_acknowledge()
 
-    def leave(self) -> None:
-        """Stop reading from this source.
-
-        :meta private:
-        """
+    def _leave(self) -> None:
+        """Stop reading from this source."""
         raise NotImplementedError
 
     @override
     async def aclose(self) -> None:
         """Stop reading from this source."""
-        self.leave()
+        self._leave()
 
     @override
     async def __anext__(self) -> T:
         """Acknowledge the previous items, and wait for the next item."""
-        acknowledge = self.taken()
+        acknowledge = self._taken()
         acknowledge()
         while True:
-            items = self.pull()
+            items = self._pull()
             if isinstance(items, Future):
                 items = await items
             if items is None:
                 raise StopAsyncIteration
             for item in items:
-                return item  # the remaining items stay in the source for the next `pull`
+                return item  # the remaining items stay in the source for the next `_pull`
 
 
 def call_on_system_thread(system: System, function: Callable[..., object], *args: object) -> None:

@@ -30,7 +30,7 @@ class IterableSource:
         self._items = iter(items)
         self._has_begun = False
 
-    def pull(self) -> Iterator[Any] | Future[Any] | None:
+    def _pull(self) -> Iterator[Any] | Future[Any] | None:
         """Return the next batch of items. Between batches, let the event loop run."""
         for first in self._items:  # this loop only fetches the first item, if there is one
             items = chain((first,), islice(self._items, MAX_CHUNK_SIZE - 1))
@@ -42,10 +42,10 @@ class IterableSource:
             return future
         return None
 
-    def leave(self) -> None:
+    def _leave(self) -> None:
         """Do not close the iterator, because its owner may want to keep using it."""
 
-    def taken(self) -> Callable[[], object]:
+    def _taken(self) -> Callable[[], object]:
         """Return a function that does nothing: these items need no acknowledgment."""
         return nothing_to_acknowledge()
 
@@ -77,7 +77,7 @@ class AsyncIterableSource:
         # The reader task waits here until an item is wanted.
         self._task_wait: Future[None] | None = None
 
-    def pull(self) -> Iterator[Any] | Future[Any] | None:
+    def _pull(self) -> Iterator[Any] | Future[Any] | None:
         """Return the items that were read ahead, or wait for the next one."""
         if self._read_ahead:
             items = self._read_ahead
@@ -193,11 +193,11 @@ class AsyncIterableSource:
         else:
             consumer_wait.set_exception(error)
 
-    async def leave(self) -> None:
+    async def _leave(self) -> None:
         """Cancel the reader task, and wait until the iterable has finished its cleanup."""
         await cancel_and_wait(self._task)
 
-    def taken(self) -> Callable[[], object]:
+    def _taken(self) -> Callable[[], object]:
         """Return a function that does nothing: these items need no acknowledgment."""
         return nothing_to_acknowledge()
 

@@ -242,7 +242,7 @@ class Dispatchers(Part):
             return None
         if name not in self.placements:
             hosts: Hosts = self.hosts[name] or defaults.process_hosts()
-            self.placements[name] = hosts.placement(system)
+            self.placements[name] = hosts._placement(system)
         return self.placements[name].proxy_factory(factory, check)  # pyright: ignore[reportUnknownArgumentType]
 
     def find(self, name: str, cell: Cell) -> Dispatcher | None:

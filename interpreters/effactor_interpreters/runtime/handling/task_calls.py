@@ -45,7 +45,7 @@ class TaskCall:
     _is_cancelled: bool = False
     _log_timer: TimerHandle | None = None
 
-    def cancel_wait(self) -> bool:
+    def _cancel_wait(self) -> bool:
         """Cancel the task. The fiber resumes when the task has ended."""
         if not self._is_cancelled:
             self._is_cancelled = True

@@ -341,7 +341,7 @@ def strategy_covers_error(cell: Cell, message: object, error: BaseException) -> 
 
 def _restarts(cell: Cell, strategy: SupervisorStrategy) -> Restarts:
     """Return the restart counter for this actor, which it may share with its siblings."""
-    if not strategy.shares_limit or _is_supervised_alone(cell):
+    if not strategy._shares_limit or _is_supervised_alone(cell):
         if cell.extras.restarts is None:
             cell.extras.restarts = Restarts()
         return cell.extras.restarts

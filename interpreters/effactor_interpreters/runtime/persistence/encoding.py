@@ -35,14 +35,14 @@ class Encoding(Part):
         self.renames: Mapping[str, type[Any]] | None = renames
         if renames is not None:
             # Read the renames from `self.values`, because creating that object validates them.
-            self.codec = self.codec.with_renames(self.values.renames)
+            self.codec = self.codec._with_renames(self.values.renames)
 
     @cached_property
     def values(self) -> Values:
         """The serializer for stores. It is created lazily, because its module is slow to import."""
         from effactor_interpreters.storage import values
 
-        return values.Values(self.renames, conversions=self.codec.conversions)
+        return values.Values(self.renames, conversions=self.codec._conversions)
 
     @cached_property
     def values_of_actors(self) -> Values:

@@ -120,17 +120,12 @@ class Hosts(ABC):
             )
 
     @abstractmethod
-    async def start(self) -> RunningHost:
+    async def _start(self) -> RunningHost:
         """Start a host that runs `host.run_host`.
 
         If the call fails or is cancelled, it must not leave a host running.
-
-        :meta private:
         """
 
     @abstractmethod
-    def placement(self, system: System) -> Placement:
-        """Create the object that assigns the actors of *system* to these hosts.
-
-        :meta private:
-        """
+    def _placement(self, system: System) -> Placement:
+        """Create the object that assigns the actors of *system* to these hosts."""

@@ -275,7 +275,7 @@ class MessageQueue:
         self._awaits_retry = False
         if inbox is not None:
             inbox.attach(self._wake_from_thread)
-            inbox.serve(cell)
+            inbox._set_owning_cell(cell)
 
     # ------------------------------------------------------------ inspecting the queue
 

@@ -230,9 +230,9 @@ class FiberWait:
         """Stop waiting, as `Future.cancel` does; return whether it was still waiting."""
         if self.fiber is None:
             return False
-        return self.cancel_wait()
+        return self._cancel_wait()
 
-    def cancel_wait(self) -> bool:
+    def _cancel_wait(self) -> bool:
         """Cancel the ask, because the asking program no longer wants the reply."""
         self._take()
         self.target.system.world.on_ask_cancelled(self.target)

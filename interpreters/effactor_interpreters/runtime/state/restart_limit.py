@@ -36,7 +36,7 @@ class Restarts:
             world.on_time_compared(times[-limit] + window - now)
         if times and strategy.backoff is not None:
             # The backoff begins anew once the latest restart has left the window.
-            needs_time = strategy.backoff.needs_time
+            needs_time = strategy.backoff._needs_time
             world.on_time_compared(0 if needs_time else times[-1] + window - now)
         while times and now - times[0] > window:
             times.popleft()
@@ -48,10 +48,10 @@ class Restarts:
             if not times or schedule != self._schedule:
                 self._schedule = schedule
                 self._schedule_began = now
-                self._schedule_state = schedule.begin()
-            chance = world.random.random() if schedule.needs_chance else 0.0
+                self._schedule_state = schedule._begin()
+            chance = world.random.random() if schedule._needs_chance else 0.0
             elapsed = now - self._schedule_began
-            decision = schedule.decide(self._schedule_state, error, elapsed, chance)
+            decision = schedule._decide(self._schedule_state, error, elapsed, chance)
             if decision is None:
                 return f"stopped because the back-off {schedule!r} allows no more restarts"
             delay, self._schedule_state = decision

@@ -49,12 +49,12 @@ class EventListener:
     listener: Callable[[Any], object]
     kinds: frozenset[type[events.SystemEvent]]
     ended: bool = False
-    at_end: Callable[[], object] = _nothing  #: :meta private:
+    _at_end: Callable[[], object] = _nothing
 
     def cancel(self) -> None:
         """End the subscription. A second call does nothing."""
-        self._events.unsubscribe(self)
-        self.at_end()
+        self._events._unsubscribe(self)
+        self._at_end()
 
     def __enter__(self) -> Self:
         """Return the subscription."""
@@ -77,8 +77,8 @@ class Events:
         self._streams = WeakKeyDictionary[EventStream, None]()
         self._has_ended = False
         # The event types that have listeners. The runtime skips creating all other events.
-        self.wanted: frozenset[type[events.SystemEvent]] = frozenset()
-        self.next_span: Callable[[], int] = itertools.count(1).__next__
+        self._wanted: frozenset[type[events.SystemEvent]] = frozenset()
+        self._next_span: Callable[[], int] = itertools.count(1).__next__
 
     def subscribe(
         self, listener: Callable[[Any], object], *kinds: type[events.SystemEvent]
@@ -114,7 +114,7 @@ class Events:
         subscription = EventListener(self, listener, chosen)
         for kind in subscription.kinds:
             self._of_kind[kind][subscription] = None
-        self.changed()
+        self._changed()
         return subscription
 
     def stream(self, *kinds: type[events.SystemEvent], capacity: int = 1000) -> EventStream:
@@ -134,13 +134,13 @@ class Events:
         self._streams[stream] = None
         return stream
 
-    def end(self) -> None:
+    def _end(self) -> None:
         """End all streams, because the system has shut down."""
         self._has_ended = True
         for stream in list(self._streams):
             stream.close()
 
-    def unsubscribe(self, subscription: EventListener) -> None:
+    def _unsubscribe(self, subscription: EventListener) -> None:
         """Remove a listener."""
         if subscription.ended:
             return
@@ -148,22 +148,19 @@ class Events:
         subscription.ended = True
         for kind in subscription.kinds:
             del self._of_kind[kind][subscription]
-        self.changed()
+        self._changed()
 
-    def changed(self) -> None:
-        """Update the system's flags that control which events are created.
-
-        :meta private:
-        """
-        self.wanted = frozenset(kind for kind, listeners in self._of_kind.items() if listeners)
+    def _changed(self) -> None:
+        """Update the system's flags that control which events are created."""
+        self._wanted = frozenset(kind for kind, listeners in self._of_kind.items() if listeners)
         system = self._system
-        wants_envelopes = not self.wanted.isdisjoint(_MESSAGE_KINDS) or bool(system.carrier)
-        system.observed = bool(self.wanted)
+        wants_envelopes = not self._wanted.isdisjoint(_MESSAGE_KINDS) or bool(system.carrier)
+        system.observed = bool(self._wanted)
         system.traced = wants_envelopes or system.slow is not None
         if wants_envelopes:
             _give_envelopes_to_all(system)
 
-    def emit(self, event: events.SystemEvent) -> None:
+    def _emit(self, event: events.SystemEvent) -> None:
         """Call all listeners of this kind of event."""
         # A copy, because a listener may add and remove listeners.
         for subscription in list(self._of_kind.get(type(event), ())):

@@ -117,7 +117,7 @@ class _Pump:
 
     def __init__(self, system: System, stream: Stream[Any, Any, Any]) -> None:
         self.system = system
-        self.run = stream.begin()
+        self.run = stream._begin()
         self.task: Task[None] | None = None
         self._stream = stream
         self._wanted: Future[None] | None = None  # completed when the consumer wants more items

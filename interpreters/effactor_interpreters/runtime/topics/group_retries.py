@@ -170,8 +170,8 @@ class Deliveries:
         # Use the default schedule if the user's schedule needs the last error to compute a delay.
         # We don't have that error, because an iterator never sees what the body of an `async for`
         # raises.
-        schedule = PAUSE if self.rules.pause.needs_input else self.rules.pause
-        chance = self.system.world.random.random() if schedule.needs_chance else 0.0
+        schedule = PAUSE if self.rules.pause._needs_input else self.rules.pause
+        chance = self.system.world.random.random() if schedule._needs_chance else 0.0
         delays = schedule.delays(batch.attempts, chance=chance)
         if last.began > now + _CLOCK_RESOLUTION:
             # An earlier loop scheduled this retry, but ended before the retry was due. Keep the
@@ -306,7 +306,7 @@ class MessageAttempts:
         self._member = member
         self.count: int = before
         self._last_error = ""
-        self._schedule_state = member.rules.pause.begin()
+        self._schedule_state = member.rules.pause._begin()
         self._began = member.system.loop.time()
 
     def failed(self, who: str, what: str, error: Exception) -> float | None:
@@ -327,11 +327,11 @@ class MessageAttempts:
         )
         if self.count >= rules.max_attempts:
             return None
-        chance = system.world.random.random() if rules.pause.needs_chance else 0.0
+        chance = system.world.random.random() if rules.pause._needs_chance else 0.0
         elapsed = system.loop.time() - self._began
-        if rules.pause.needs_time:
+        if rules.pause._needs_time:
             system.world.on_time_compared(0)
-        decision = rules.pause.decide(self._schedule_state, cause, elapsed, chance)
+        decision = rules.pause._decide(self._schedule_state, cause, elapsed, chance)
         if decision is None:
             return None
         seconds, self._schedule_state = decision

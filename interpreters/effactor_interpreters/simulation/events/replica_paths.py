@@ -74,6 +74,6 @@ def with_plain_paths(record: TraceRecord) -> TraceRecord:
         record,
         source=plain_text(record.source),
         target=plain_text(record.target),
-        source_replica=shown_replica(record.source),
-        target_replica=shown_replica(record.target),
+        _source_replica=shown_replica(record.source),
+        _target_replica=shown_replica(record.target),
     )

@@ -60,13 +60,13 @@ class FaultBudget:
         """Return whether the budget allows one more fault of this kind."""
         if kind not in self.permitted or self.is_used_up:
             return False
-        most = None if self._faults is None else self._faults.most.get(kind)
+        most = None if self._faults is None else self._faults._most.get(kind)
         return most is None or self._spent.get(kind, 0) < most
 
     def may_affect(self, kind: Kind, target: str) -> bool:
         """Return whether faults of this kind are allowed to affect *target*."""
         faults = self._faults
-        return faults is not None and faults.permits(kind, target)
+        return faults is not None and faults._permits(kind, target)
 
     def spend(self, kind: Recorded) -> None:
         """Count a fault that was chosen."""

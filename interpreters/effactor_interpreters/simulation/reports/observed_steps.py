@@ -168,7 +168,7 @@ def _identity(use: VariableUse) -> Hashable:
 
 def _shared_variables(run: ObservedRun, uses: Sequence[VariableUse]) -> dict[Hashable, str]:
     """Return the names of the variables that several tasks access and at least one writes."""
-    clients = run.run.clients
+    clients = run.run._clients
     users: dict[Hashable, set[Hashable]] = {}
     written: dict[Hashable, str] = {}
     for use in () if run.is_swept else uses:

@@ -80,7 +80,7 @@ def name_unsaved_memory(world: SimulatedWorld) -> None:
     """Add a line `not tried` if the run has a persistent actor that the search may not restart."""
     faults = world.conditions.faults
     for path in world.record.persistent_paths:
-        if faults is None or faults.budget == 0 or not faults.permits("restart", path):
+        if faults is None or faults.budget == 0 or not faults._permits("restart", path):
             world.record.left_out[UNSAVED_MEMORY] = None
 
 

@@ -769,7 +769,7 @@ def _name_of(workflow: Workflow, tracked: _TrackedRun) -> str:
         return f"a timer of {mention(records[0].source)}"
     if records and records[0].kind == "tell" and records[0].source == steps[0].source == SCENARIO:
         return f"{brief(records[0].subject)} from {short(SCENARIO)}"
-    clients = tracked.run.clients
+    clients = tracked.run._clients
     paths = [*(step.source for step in steps[:1]), *(record.source for record in records)]
     names = (on_replica(clients.get(path, path), shown_replica(path)) for path in paths)
     name = short(next((each for each in names if each != SCENARIO), workflow[-1]))

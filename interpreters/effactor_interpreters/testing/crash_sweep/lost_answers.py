@@ -75,7 +75,7 @@ def _is_expected(attempt: RetryAttempt[Any, Any, Any], error: object, *, is_defe
         return False
     schedule = attempt.schedule
     try:
-        return isinstance(error, OSError) or bool(schedule.decide(schedule.begin(), error, 0, 0))
+        return isinstance(error, OSError) or bool(schedule._decide(schedule._begin(), error, 0, 0))
     except Exception:
         # The policy's condition reads an attribute that our synthetic error lacks, such as a status
         # code.

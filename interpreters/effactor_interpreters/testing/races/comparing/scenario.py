@@ -215,10 +215,10 @@ class _HookCaller:
 
     def __call__(self, sim: Simulation) -> object:
         if isinstance(self._hook, Program) or not self._takes_sim:
-            return sim.run_coroutine(self._callable.call(sim))
+            return sim._run_coroutine(self._callable.call(sim))
         result: object = self._hook(sim)
         is_finished = not (issubclass(type(result), Program) or inspect.isawaitable(result))
-        return result if is_finished else sim.run_coroutine(resolve_result(sim, result))
+        return result if is_finished else sim._run_coroutine(resolve_result(sim, result))
 
 
 class RaceScenario:
@@ -264,7 +264,7 @@ class RaceScenario:
         outcomes = [Outcome({}, first_seen, first_seen)]
         with used.watching():
             for group in groups:
-                results |= sim.run_coroutine(self._run_concurrently(sim, group))
+                results |= sim._run_coroutine(self._run_concurrently(sim, group))
                 sim.settle(within=_SETTLE_SECONDS)
                 seen = self._call_observe(sim, may_fail=len(results) < self.count or len(group) > 1)
                 before, after = used.tables()

@@ -360,7 +360,7 @@ def _report_of(setup: Setup, chooser: Chooser, scenario: RaceScenario) -> RunRep
         run.value if run.error is None else None,
         run.error if isinstance(run.error, RaceFound | Deadlock | None) else _reason(run.error),
         [record for record in run.recorded.trace if isinstance(record.subject, DatabaseRequest)],
-        run.clients,
+        run._clients,
         run.token,
         chooser.turns if isinstance(chooser, FollowingSchedule) else (),
         troubles,
