@@ -296,7 +296,7 @@ def shorten_types_of_attributes(
             lines[number] = _modules_of_a_name.sub("", line)
 
 
-def shorten_types_of_signatures(
+def shorten_signatures(
     _app: Sphinx,
     _what: str,
     _name: str,
@@ -305,10 +305,13 @@ def shorten_types_of_signatures(
     signature: str | None,
     result: str | None,
 ) -> tuple[str, str | None] | None:
-    """Leave out the modules in a signature that Sphinx cannot parse, and so cannot shorten."""
-    if signature is None or "<" not in signature:  # a default such as <factory> is no Python
+    """Leave out private parameters, and the modules in a signature that Sphinx cannot parse."""
+    if signature is None:
         return None
-    return re.sub(r"~(\w+\.)+", "", signature), result
+    signature = re.sub(r", _\w+: [^=]+ = (None|\(\)|'')", "", signature)
+    if "<" in signature:  # a default such as <factory> is no Python
+        signature = re.sub(r"~(\w+\.)+", "", signature)
+    return signature, result
 
 
 def keep_out_of_sidebar(app: Sphinx, _doctree: nodes.document) -> None:
@@ -348,7 +351,7 @@ def setup(app: Sphinx) -> None:
     app.connect("autodoc-process-docstring", leave_out_rules)
     app.connect("autodoc-process-docstring", shorten_types_of_attributes, priority=600)
     app.connect("autodoc-process-docstring", mark_provisional, priority=700)
-    app.connect("autodoc-process-signature", shorten_types_of_signatures)
+    app.connect("autodoc-process-signature", shorten_signatures)
     app.add_directive("mermaid", Mermaid)
     app.connect("html-page-context", load_mermaid)
     app.connect("doctree-read", keep_out_of_sidebar)

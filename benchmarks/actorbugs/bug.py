@@ -72,4 +72,4 @@ class Bug:
     @property
     def kinds(self) -> tuple[str, ...]:
         """The kinds of its faults."""
-        return () if self.faults is None else tuple(self.faults._most)
+        return () if self.faults is None else tuple(self.faults._most)  # noqa: SLF001 - no public list

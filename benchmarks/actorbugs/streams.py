@@ -62,7 +62,7 @@ async def window_of_the_clock(*, time: str | None = None) -> None:
 
     await asyncio.sleep(max(0, 59 - datetime.now(UTC).second))  # until the minute is nearly over
     async with app:
-        now = app._connected().system.now()
+        now = app._connected().system.now()  # noqa: SLF001 - the clock of the app
         end = now.replace(second=0, microsecond=0) + timedelta(minutes=1)
         left = (end - now).total_seconds()
 

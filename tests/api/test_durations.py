@@ -56,7 +56,6 @@ OWN_CALLS = {
     *("AgentRun", "Ask", "AskEphemeral", "AskStream", "Sleep", "Timer"),
     *("AskTimeout", "Timeout"),
     *("Fault", "Situation", "Verdict", "TraceRecord", "Group"),
-    "Schedule.decide",
     *(f"History.{method}" for method in ("invoke", "ok", "fail", "info", "end")),
 }
 OWN_MODULES = {"effactor.errors", "effactor.events"}

@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator
 
 import griffe
-from stable_api import LEVELS, REFERENCE, ROOT, definition, exports, members, page_of
+from releases.stable_api import LEVELS, REFERENCE, ROOT, definition, exports, members, page_of
 
 
 def public_classes() -> Iterator[griffe.Class]:

@@ -43,9 +43,8 @@ def test_the_stable_names_and_signatures_are_those_of_the_list() -> None:
     ("member", "is_stable"),
     [
         ("Schedule.delays", True),
-        ("Schedule.decide", False),  # its docstring marks it as private
-        ("TraceRecord.branches", False),  # its comment does
-        ("OneForOneStrategy.shares_limit", False),  # its base class does
+        ("Schedule._decide", False),
+        ("TraceRecord._branches", False),
         ("Durable.__init__", True),
         ("Simulation.__init__", False),  # it needs an object of a private class
         ("SimulatedRun.steps", True),

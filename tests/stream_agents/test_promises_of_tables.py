@@ -15,7 +15,6 @@ from stream_agents import deployments
 from stream_agents.deployments import Deploy, Deployment, reason_for_end
 from waiting import eventually
 
-from effactor.brokers import KafkaBroker
 from effactor.errors import Undecodable
 from effactor.stream_agents import App, StreamT
 from effactor.stream_agents._tables import registry

@@ -107,7 +107,7 @@ async def send(
 ) -> None:
     """Publish a message. Inside an agent, defer it until the current event is acknowledged.
 
-    To forward an event with its timestamp and headers, pass `Batch._metadata_of(...)` as *metadata*.
+    To forward an event with its timestamp and headers, pass `Batch._metadata_of()` as *metadata*.
     """
     if system.count_send():
         await system.let_others_run()

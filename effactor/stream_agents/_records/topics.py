@@ -223,8 +223,8 @@ class AppTopic(Generic[V]):
         value = self._value_format.deserialize(self._subject_topic or name, data, metadata.headers)
         if value is not None and not isinstance(value, self._typed._classes):
             reason = (
-                f"{self._where} has values of {format_type(self._value_type)}, but its deserializer "
-                f"returned {quoted(value)}; give it from_dict=, or correct value_type="
+                f"{self._where} has values of {format_type(self._value_type)}, but its "
+                f"deserializer returned {quoted(value)}; give it from_dict=, or correct value_type="
             )
             raise Undecodable("", data, reason)
         return value

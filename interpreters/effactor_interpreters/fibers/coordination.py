@@ -258,8 +258,8 @@ def queue_done(operation: QueueDone, fiber: Fiber) -> None:
     rules: QueueState[WaitInLine] = fiber.owner.coordination.of(operation.queue)
     if not rules.done():
         raise RuntimeError(
-            f"done: no item of {operation.queue._describe()} is unfinished; call done once for each "
-            "get, and never with process, which calls it itself"
+            f"done: no item of {operation.queue._describe()} is unfinished; call done once for "
+            "each get, and never with process, which calls it itself"
         )
     settle(rules)
 

@@ -11,7 +11,6 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from simulation.runtime.messages import Boom
 
-from effactor.brokers import MemoryBroker
 from effactor.errors import ActorStopped, AskTimeout, MessageDropped
 from effactor.stream_agents import App, Record, StreamT, tumbling
 from effactor.topics import Broker
