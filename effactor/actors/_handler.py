@@ -258,7 +258,7 @@ def _messages(where: str, cls: type[Any], function: Any, mark: HandlerMark) -> M
     if mark.priority is not None:
         priorities = dict.fromkeys(priorities, mark.priority)
     if mark.topic is not None:
-        for published in mark.topic.classes:
+        for published in mark.topic._classes:
             if not issubclass(published, tuple(priorities)):
                 raise TypeError(
                     f"@handler: {where} does not handle {published.__name__}, which is a message "

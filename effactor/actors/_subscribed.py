@@ -19,7 +19,7 @@ class TopicLike(Protocol[M_contra]):
         ...
 
     @property
-    def classes(self) -> tuple[type[Any], ...]:
+    def _classes(self) -> tuple[type[Any], ...]:
         """The classes of the topic's messages."""
         ...
 
@@ -32,6 +32,6 @@ class TopicLike(Protocol[M_contra]):
 class SubscriptionLike(Protocol):
     """The part of `effactor.topics.Subscription` that actors need."""
 
-    def matches(self, name: str) -> bool:
+    def _matches(self, name: str) -> bool:
         """Return whether the subscription includes the topic with this name."""
         ...

@@ -99,7 +99,7 @@ class Topic(Generic[Published]):
             )
         where = f"topic {self.name!r}"
         classes = tuple(message_types(where, self.type))
-        object.__setattr__(self, "classes", classes)
+        object.__setattr__(self, "_classes", classes)
         value_classes = [cls for cls in classes if cls not in (TopicEnvelope, NoneType)]
         only = value_classes[0] if len(value_classes) == 1 else object
         object.__setattr__(self, "_only", only)

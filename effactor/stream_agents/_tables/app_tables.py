@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 class TableOwner(Protocol):
     """The attributes of a `StreamAgent` that the table code needs."""
 
-    skip_replayed: bool
+    _skip_replayed: bool
 
     @property
     def name(self) -> str:

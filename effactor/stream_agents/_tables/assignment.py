@@ -279,7 +279,7 @@ class AssignedTables:
         """
         stores = self._stores.get(batch.partition, {}).values()
         counted = self._offsets.take(number, route, stores)
-        if counted is None or self._agent.skip_replayed:
+        if counted is None or self._agent._skip_replayed:
             return counted is None
         names = ", ".join(repr(table.name) for table in self.definitions)
         error = RuntimeError(

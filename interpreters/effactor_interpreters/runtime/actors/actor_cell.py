@@ -111,7 +111,7 @@ class ActorCell(Cell):
 
     def next_task_id(self) -> str:
         """Generate an id for an agent's task. The id is unique within the system."""
-        return f"{self.system.events.next_span()}"
+        return f"{self.system.events._next_span()}"
 
     def current_envelope(self) -> MessageEnvelope | None:
         """Return the envelope of the message that is being handled.

@@ -89,8 +89,8 @@ def receive(envelope: MessageEnvelope, cell: Cell, *, is_prepared: bool = False)
     envelope.handled_by = cell
     envelope.is_being_handled = True
     is_traced = system.traced
-    if is_traced and Delivered in system.events.wanted:
-        system.events.emit(Delivered(envelope, message, system.loop.time()))
+    if is_traced and Delivered in system.events._wanted:
+        system.events._emit(Delivered(envelope, message, system.loop.time()))
     try:
         if configuration is None or not configuration.middlewares:
             answer = call_handler(cell, envelope, message)
@@ -122,10 +122,10 @@ def receive(envelope: MessageEnvelope, cell: Cell, *, is_prepared: bool = False)
         if refusal is not None:
             return refusal
         if not _has_lost_its_consumer(cell, envelope, error):
-            if is_traced and HandlerRaised in system.events.wanted:
+            if is_traced and HandlerRaised in system.events._wanted:
                 declared = is_declared(message, error)
                 now = system.loop.time()
-                system.events.emit(HandlerRaised(envelope, message, now, error, declared=declared))
+                system.events._emit(HandlerRaised(envelope, message, now, error, declared=declared))
             raise
         answer = None
     finally:
@@ -137,9 +137,9 @@ def receive(envelope: MessageEnvelope, cell: Cell, *, is_prepared: bool = False)
         extras.envelope = outer_envelope
         if router is not None:
             ACTS_FOR.set(router)
-    if is_traced and answer is not STASHED and Replied in system.events.wanted:
+    if is_traced and answer is not STASHED and Replied in system.events._wanted:
         reply = None if envelope.stream else answer
-        system.events.emit(Replied(envelope, message, system.loop.time(), reply))
+        system.events._emit(Replied(envelope, message, system.loop.time(), reply))
     return answer
 
 

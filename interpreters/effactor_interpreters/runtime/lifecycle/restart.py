@@ -143,7 +143,7 @@ def _begin_instance(cell: Cell, error: BaseException) -> Steps[BaseException | N
     unstash_all(cell)
     cell.system.world.record_restart(cell, error)
     if cell.system.observed:
-        cell.system.events.emit(Restarted(cell.ref.path, cell.clock(), error))
+        cell.system.events._emit(Restarted(cell.ref.path, cell.clock(), error))
     return None
 
 

@@ -480,7 +480,7 @@ class Shutdown(Part):
         self._system.is_closed = True
         for part in self._system.parts:
             part.on_closed()
-        self._system.events.end()
+        self._system.events._end()
         self._system.lost_messages.log_totals(self._system.log)
         if self._timer is not None:
             self._timer.cancel()

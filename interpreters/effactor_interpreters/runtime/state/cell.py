@@ -203,8 +203,8 @@ class Cell(FiberOwner, TurnTaker["System"]):
     def mark_started(self) -> None:
         """Emit the `Started` event, and activate the actor's stop policy."""
         system = self.system
-        if system.observed and Started in system.events.wanted:
-            system.events.emit(Started(self.ref.path, self.clock()))
+        if system.observed and Started in system.events._wanted:
+            system.events._emit(Started(self.ref.path, self.clock()))
         if self.configuration is not None and self.configuration.policy is not None:
             self.configuration.policy.begin(self)
 

@@ -179,8 +179,8 @@ def report_remote_delivery(envelope: MessageEnvelope, delivery: Future[None]) ->
 def emit_dropped(envelope: MessageEnvelope, error: BaseException) -> None:
     """Emit a `Dropped` event for the message, if anyone is listening."""
     system = envelope.cell.system
-    if system.traced and Dropped in system.events.wanted:
-        system.events.emit(Dropped(envelope, envelope.message, system.loop.time(), error))
+    if system.traced and Dropped in system.events._wanted:
+        system.events._emit(Dropped(envelope, envelope.message, system.loop.time(), error))
 
 
 _MAX_TARGETS: Final = 100

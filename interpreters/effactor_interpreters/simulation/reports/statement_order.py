@@ -68,7 +68,7 @@ class StatementRun(EndedRun, Protocol):
         ...
 
     @property
-    def clients(self) -> Mapping[str, str]:
+    def _clients(self) -> Mapping[str, str]:
         """Readable names of tasks, by path."""
         ...
 
@@ -192,7 +192,7 @@ def statement_cause(
     order = list(statements)
     # Identify each statement's sender by the task's display name. A library may send statements
     # from helper tasks, and these have the same display name as the task that called the library.
-    names = failing.clients
+    names = failing._clients
     senders = [names.get(each.task, each.task) for each in order]
     # Start with the task that finished last, since its statements need to move the least. Try the
     # test function last, because it usually only sets up data.
