@@ -157,7 +157,7 @@ class RunReport:
     value: Any
     error: BaseException | None
     records: Sequence[TraceRecord]
-    clients: Mapping[str, str]
+    _clients: Mapping[str, str]
     token: str
     turns: Sequence[Turn]
     troubles: Sequence[str]
