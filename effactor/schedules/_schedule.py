@@ -63,7 +63,7 @@ class Schedule(Generic[In_contra]):
 
     # ------------------------------------------------------------ for interpreters
 
-    # A kind of schedule is a frozen subclass that defines `begin` and `decide`. It overrides the
+    # A kind of schedule is a frozen subclass that defines `_begin` and `_decide`. It overrides the
     # three properties if its decisions depend on the time, a random number or the input.
 
     @property
@@ -95,10 +95,10 @@ class Schedule(Generic[In_contra]):
         """Decide after a run whether to continue, and when.
 
         Args:
-            state: The state from `begin` or from the last decision.
+            state: The state from `_begin` or from the last decision.
             given: The failure or result of the run.
-            elapsed: Seconds since the start of the first run. Any value if `needs_time` is false.
-            chance: A random number, at least 0 and below 1. Any value if `needs_chance` is false.
+            elapsed: Seconds since the start of the first run. Any value if `_needs_time` is false.
+            chance: A random number, at least 0 and below 1. Any value if `_needs_chance` is false.
 
         Returns:
             The delay and the next state, or None to end.

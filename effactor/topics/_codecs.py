@@ -345,7 +345,7 @@ class Codec:
 
     @cached_property
     def _combined(self) -> dict[Codec, Codec]:
-        """A cache for the method `including`, keyed by its argument."""
+        """A cache for the method `_including`, keyed by its argument."""
         return {}
 
     @cached_property
@@ -387,7 +387,7 @@ class Codec:
 
     @cached_property
     def _open_bases(self) -> tuple[type[Any], ...]:
-        """The classes that `with_subclasses_of` was given."""
+        """The classes that `_with_subclasses_of` was given."""
         return tuple(form.cls for form in self._forms if form.declares_subclasses)
 
     @cached_property

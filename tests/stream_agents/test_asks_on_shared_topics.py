@@ -101,11 +101,11 @@ def test_a_failed_ask_is_a_dead_letter_only_if_another_system_has_sent_it(deploy
             return [dead_letter.reason.partition("failed: ")[2] for dead_letter in dead_letters]
 
         await app.start()
-        system = app.connected().system
+        system = app._connected().system
         with pytest.raises(ValueError, match="1"):
             await refuse.ask(1)
         request = TopicEnvelope(2, "id", reply_to=f"{app.id}-back")
-        await app.connected().actor_system.publish(amounts.parts[0], request)
+        await app._connected().actor_system.publish(amounts.parts[0], request)
         await eventually(reasons, ["ValueError(2)"])
 
     deploy(scenario)

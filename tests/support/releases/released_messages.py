@@ -97,7 +97,7 @@ def run_tables(stored: dict[str, Any], topics: Iterable[str]) -> list[object]:
 
     async def scenario() -> None:
         broker = MemoryBroker()
-        changelogs: dict[str, MemoryChangelog] = vars(broker)["_changelogs"]
+        changelogs: dict[str, MemoryChangelog] = vars(broker._backend)["_changelogs"]
         for name, entries in stored.items():
             changelogs[name] = MemoryChangelog(1)
             for key, text in entries.items():
