@@ -87,7 +87,7 @@ async def replied_too_early(*, asks_the_owner: bool = False) -> None:
     app = App("bank")
     balances = app.GlobalTable("balances", default=int)
 
-    @app.agent(name="deposit")
+    @app.agent(name="deposit", tables=[balances])
     async def deposit(stream: StreamT[int]) -> AsyncIterator[int]:
         async for cents in stream:
             balances["Ada"] += cents

@@ -99,14 +99,14 @@ async def test_an_agent_with_concurrency_only_reads_tables(world: World) -> None
                 lists["a"].append(0)
             yield [sums["a"], lists["a"], lists["b"]]
 
-    with pytest.raises(ValueError, match=r"a change of <Table sums>.*concurrency=1"):
-
-        @app.agent(concurrency=2)
-        async def visible(stream: StreamT[Any]) -> None:
-            async for value in stream:
-                sums[value] += 1
+    @app.agent(name="adds", concurrency=2)
+    async def adds(stream: StreamT[str]) -> None:
+        async for key in stream:
+            sums[key] += 1
 
     async with app:
+        with pytest.raises(RuntimeError, match="'sums': only its agent, 'writes', can change it"):
+            await adds.ask("a")
         await writes.cast(5)
         await asyncio.sleep(1)
         with pytest.raises(RuntimeError, match="'sums': only its agent, 'writes', can change it"):

@@ -579,22 +579,15 @@ def test_each_event_of_a_batch_can_have_its_reply(world: World) -> None:
     assert world.run(body) == [(2, "a"), (4, "b"), (6, "c")]
 
 
-def test_an_agent_with_concurrency_sends_no_events_on(world: World) -> None:
-    """That is an error when the agent is defined, or, if nothing shows it there, at the call."""
-    with pytest.raises(ValueError, match=r"group_by.*concurrency=1"):
-
-        @App("many").agent(concurrency=2)
-        async def visible(stream: StreamT[Transfer]) -> None:
-            async for _ in stream.filter(bool).group_by(Transfer.account):
-                pass
-
+@pytest.mark.parametrize("step", ["group_by", "through"])
+def test_an_agent_with_concurrency_sends_no_events_on(world: World, step: str) -> None:
     async def body(_: ActorSystem) -> Any:
         app = App("many")
 
         @app.agent(concurrency=2, name="groups")
         async def groups(stream: StreamT[Transfer]) -> None:
-            same = stream
-            async for _ in same.group_by(Transfer.account):
+            argument = Transfer.account if step == "group_by" else app.topic("next")
+            async for _ in getattr(stream.filter(bool), step)(argument):
                 pass
 
         reported: list[dict[str, Any]] = []
@@ -603,7 +596,7 @@ def test_an_agent_with_concurrency_sends_no_events_on(world: World) -> None:
             await at_last(lambda: len(reported) == 2)
             return str(app._connected().ended)
 
-    assert "group_by: many-groups handles 2 events concurrently" in world.run(body)
+    assert f"{step}: many-groups handles 2 events concurrently" in world.run(body)
 
 
 @pytest.mark.search

@@ -117,7 +117,10 @@ async def test_the_tables_of_on_window_close_belong_to_the_agent_of_the_windows(
         await eventually(totals.snapshot, {"a": 1})
 
 
-async def test_a_global_table_belongs_to_the_agent_that_assigns_to_it(world: World) -> None:
+@pytest.mark.parametrize("is_listed", [True, False])
+async def test_the_owner_must_list_a_global_table_that_others_read(
+    world: World, *, is_listed: bool
+) -> None:
     app = App("shop")
     rates = app.GlobalTable("rates")
 
@@ -129,12 +132,16 @@ async def test_a_global_table_belongs_to_the_agent_that_assigns_to_it(world: Wor
     def update(key: str) -> None:
         rates.update({key: 2})
 
-    @app.agent(name="writes")
+    @app.agent(name="writes", tables=[rates] if is_listed else [])
     async def writes(stream: StreamT[str]) -> AsyncIterator[None]:
         async for key in stream:
             update(key)
             yield
 
+    if not is_listed:
+        with pytest.raises(ValueError, match=r"use it; write @app.agent\(..., tables=\[rates\]\)"):
+            await app.start()
+        return
     async with app:
         await writes.ask("EUR")
         assert await reads.ask("EUR") == 2

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import ast
 import asyncio
 import inspect
 from collections.abc import (
@@ -16,7 +15,6 @@ from collections.abc import (
 from contextlib import aclosing, asynccontextmanager
 from dataclasses import replace
 from functools import cached_property, partial
-from textwrap import dedent
 from types import SimpleNamespace
 from typing import (
     Any,
@@ -45,7 +43,6 @@ from effactor.stream_agents._records.handling import active_attempt, send
 from effactor.stream_agents._records.topics import AppTopic
 from effactor.stream_agents._tables.assignment import AssignedTables
 from effactor.stream_agents._tables.stores import TableDefinition
-from effactor.stream_agents._tables.table import BaseTable
 from effactor.stream_agents._windows.resent import ResentWindows
 from effactor.stream_agents._windows.watermarks import advance_watermarks
 from effactor.streams._sources import stream_of
@@ -110,9 +107,6 @@ class StreamAgent(Generic[V, R]):
         if not is_generator_agent(f"agent {name}", function) and sinks:
             what = "the function never yields, so its sinks would receive nothing"
             raise TypeError(f"agent {name}: {what}; write `yield value`")
-        if concurrency > 1 and (step := find_ordered_operation(function)):
-            hint = "write concurrency=1, and start more workers"
-            raise ValueError(f"agent {name}: {step} needs events in order; {hint}")
         topic._check_readable()
         topic.serve(*types_of(function).values())
 
@@ -404,39 +398,6 @@ def types_of(function: Any) -> dict[str, Any]:
         if get_origin(hint) in _STREAMS.values():
             found["replies" if name == "return" else "events"] = get_args(hint)[0]
     return found
-
-
-def find_ordered_operation(function: Any) -> str | None:
-    """Search the source of *function* for an operation that needs its events in order.
-
-    These operations are `group_by`, `through` and writing to a table. Return a description of the
-    first one found, or None if there is none or the source is unavailable.
-    """
-    try:
-        definition = ast.parse(dedent(inspect.getsource(function)))
-        known = inspect.getclosurevars(function)
-        stream = next(iter(inspect.signature(function).parameters))
-    except (OSError, SyntaxError, TypeError, ValueError):
-        return None
-    for node in ast.walk(definition):
-        if isinstance(node, ast.Attribute) and node.attr in {"group_by", "through"}:
-            if _root(node) == stream:
-                return node.attr
-        elif isinstance(node, ast.Subscript) and not isinstance(node.ctx, ast.Load):
-            name = _root(node)
-            changed = known.nonlocals.get(name, known.globals.get(name))
-            if isinstance(changed, BaseTable):
-                return f"a change of {changed!r}"
-    return None
-
-
-def _root(node: Any) -> str:
-    """Return the leftmost name in an expression: "stream" for `stream.map(f).through`."""
-    while not isinstance(node, ast.Name):
-        node = getattr(node, "value", None) or getattr(node, "func", None)
-        if node is None:
-            return ""
-    return node.id
 
 
 @final

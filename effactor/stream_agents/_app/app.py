@@ -314,7 +314,8 @@ class App:
             sink: Receivers of each yielded value, called one after another: functions, `def` or
                 `async def`, topics and other agents.
             tables: Tables that the agent owns. A table that no agent lists belongs to the agent
-                whose code refers to it, or for a `GlobalTable`, assigns to it.
+                whose code refers to it. If several agents use a `GlobalTable`, its owner must list
+                it.
             skip_replayed: What happens to events that were already applied to its tables, if they
                 are delivered again because the offsets of its group have expired or were reset.
                 False ends the agent, and True skips them.

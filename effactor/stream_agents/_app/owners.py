@@ -4,17 +4,18 @@ An agent that lists a table in `tables=` owns it. Otherwise the code of the agen
 references, without running any of it. The search follows global and closure variables, attributes,
 and the functions and methods that these lead to. It cannot be complete, and need not be: an agent
 that uses a table which it was not found to own gets an error that names `tables=`.
+
+We read bytecode and no source, so an app has the same owners if only its `.pyc` files exist.
 """
 
 from __future__ import annotations
 
-import ast
 import dis
 import inspect
+import re
 import sys
 from contextlib import suppress
 from functools import partial
-from textwrap import dedent
 from types import CodeType, FunctionType, MemberDescriptorType, MethodType
 from typing import TYPE_CHECKING, Any, Final, final
 
@@ -26,7 +27,6 @@ if TYPE_CHECKING:
     from effactor.stream_agents._app.agents import StreamAgent
     from effactor.stream_agents._tables.stores import TableDefinition
 
-_CHANGING_METHODS: Final = {"clear", "pop", "popitem", "setdefault", "update"}
 _LOADS_OF_VARIABLES: Final = ("LOAD_GLOBAL", "LOAD_DEREF", "LOAD_FAST", "LOAD_NAME")
 # Longer lists, tuples and dicts are assumed to hold plain data, and are not searched for tables.
 _MAX_SEARCHED_ITEMS: Final = 100
@@ -49,9 +49,6 @@ def find_owners(
         if not found:
             searches = searches or {agent: _Search(agent) for agent in agents}
             found = [agent for agent in agents if table in searches[agent].referenced]
-            writers = [agent for agent in found if table in searches[agent].assigned]
-            if table.is_global and writers:
-                found = writers
         owners[table] = _only_owner(table, found)
     return owners
 
@@ -59,11 +56,17 @@ def find_owners(
 def _only_owner(
     table: TableDefinition, found: Sequence[StreamAgent[Any, Any]]
 ) -> StreamAgent[Any, Any]:
-    listing = "write @app.agent(..., tables=[...]) for the agent that changes it"
+    # We do not know the user's variable, which is usually named like the table.
+    variable = re.sub(r"\W", "_", table.name)
+    listing = f"write @app.agent(..., tables=[{variable}]) for the agent that changes it"
     if not found:
         raise ValueError(f"{table.where} must belong to an agent, but none uses it; {listing}")
     if len(found) > 1:
         names = " and ".join(repr(agent.name) for agent in found)
+        if table.is_global:
+            raise ValueError(
+                f"{table.where} must belong to one agent, but {names} use it; {listing}"
+            )
         raise ValueError(
             f"{table.where} must belong to one agent, but {names} use it. To change it from "
             "several topics, let one agent read app.topic(a, b) with group_by. To read it in "
@@ -81,11 +84,10 @@ def _only_owner(
 
 @final
 class _Search:
-    """Searches an agent's code for the tables that it references or assigns to."""
+    """Searches an agent's code for the tables that it references."""
 
     def __init__(self, agent: StreamAgent[Any, Any]) -> None:
         self.referenced: Final[set[TableDefinition]] = set()
-        self.assigned: Final[set[TableDefinition]] = set()
         self._package = _package_of(agent._function)
         # The objects visited so far, keyed by `id()`. Storing each object keeps it alive, so Python
         # cannot reuse its id.
@@ -124,13 +126,7 @@ class _Search:
         self._pending += function.__defaults__ or ()
         self._pending += (function.__kwdefaults__ or {}).values()
         variables = _variables_of(function, bound)
-        referenced = [_resolve(variables, names) for names in _dotted_names(function.__code__)]
-        self._pending += referenced
-        if any(issubclass(type(value), BaseTable) for value in referenced):
-            for names in _changed_names(function):
-                changed: Any = _resolve(variables, names)
-                if isinstance(changed, BaseTable):
-                    self.assigned.add(definition_of(changed))
+        self._pending += (_resolve(variables, names) for names in _dotted_names(function.__code__))
 
     def _is_user_code(self, function: FunctionType) -> bool:
         """Return whether *function* is the user's code. Library code is not searched for tables."""
@@ -186,22 +182,6 @@ def _dotted_names(code: CodeType) -> Iterator[list[str]]:
     for constant in code.co_consts:
         if isinstance(constant, CodeType):
             yield from _dotted_names(constant)
-
-
-def _changed_names(function: FunctionType) -> Iterator[list[str]]:
-    """Yield the dotted name of each object that *function* modifies: `a.b` for `a.b[k] = v`.
-
-    Yield nothing if the function's source is unavailable.
-    """
-    try:
-        tree = ast.parse(dedent(inspect.getsource(function.__code__)))
-    except (OSError, SyntaxError):
-        return
-    for node in ast.walk(tree):
-        if isinstance(node, ast.Subscript | ast.Attribute) and not isinstance(node.ctx, ast.Load):
-            yield ast.unparse(node.value).partition("[")[0].split(".")
-        elif isinstance(node, ast.Attribute) and node.attr in _CHANGING_METHODS:
-            yield ast.unparse(node.value).split(".")
 
 
 def _resolve(variables: dict[str, object], names: list[str]) -> object:
