@@ -30,6 +30,7 @@ from effactor_interpreters.dry_run.errors import MissingAnswer
 from effactor_interpreters.dry_run.operations import Operations
 from effactor_interpreters.fibers.discarded_programs import DiscardWatcher, check_result
 from effactor_interpreters.fibers.fiber import Fiber
+from effactor_interpreters.fibers.fiber_watcher import FiberWatcher
 from effactor_interpreters.fibers.outcomes import FUEL, MAX_NAMES, Abandoned
 from effactor_interpreters.fibers.parallel import BranchGroup, group_of, number_of
 from effactor_interpreters.fibers.source_lines import line_of
@@ -114,7 +115,8 @@ def dry_run(
     watcher = DiscardWatcher(is_durable=False)
     watching = on_build.set(watcher.on_node_built)
     try:
-        outcome = recorder.run(fiber, handled)
+        with FiberWatcher():
+            outcome = recorder.run(fiber, handled)
     except Abandoned as abandoned:
         error = abandoned.error
     else:

@@ -38,7 +38,7 @@ Errors and their texts:
 * `endless_waits`: who waits for what in a `Deadlock`, as records
 * `phrases`: texts that remember which tasks they mention, so that reports can rename the tasks
 * `stub_keys`: the keys of `answers=` and `sim.answer` that can never match a call
-* `source_lines`: the line at which code waits
+* `source_lines`, `fiber_watcher`: the line at which code waits; the frames of a running fiber
 * `user_code`: which files are the user's, also if the application is installed
 
 Context variables and OpenTelemetry:

@@ -44,6 +44,7 @@ from effactor.programs._program import Always, Block, FlatMap, Map
 from effactor.programs._structure import defined_at, function_name, is_program, on_build
 from effactor_interpreters.fibers import frames as kinds
 from effactor_interpreters.fibers.fiber import Fiber
+from effactor_interpreters.fibers.fiber_watcher import running_fibers
 from effactor_interpreters.fibers.source_lines import frames_of
 
 if TYPE_CHECKING:
@@ -201,7 +202,7 @@ class DiscardWatcher:
             if module.startswith("effactor_interpreters."):
                 # The node is returned to an interpreter, which runs it unless it is a result.
                 if frame.f_code is _ENGINE_LOOP and self._watcher_of_results is not None:
-                    self._watcher_of_results.check_result(node, frame, returning)
+                    self._watcher_of_results.check_result(node, returning)
                 return
             # Inspect the frame's bytecode to see what it does with the new program. Skip that for
             # effactor's own functions, such as `free_call`, because they always return the program.
@@ -215,24 +216,22 @@ class DiscardWatcher:
                 returning = frame
             frame = frame.f_back
 
-    def check_result(self, node: object, engine: FrameType, returning: FrameType | None) -> None:
-        """Report *node* if it is the result of a do-block or of `map`, and its receiver ignores it.
-
-        We read the variables of `Fiber.start` from its frame, *engine*. A call from that loop to
-        the watcher would be plainer, but each step of a live run would pay for it.
-        """
-        variables = engine.f_locals
-        kind = variables.get("kind")
+    def check_result(self, node: object, returning: FrameType | None) -> None:
+        """Report *node* if it is the result of a do-block or of `map`, and is then ignored."""
+        frames = next(reversed(running_fibers().values()), None)
+        if frames is None:
+            return
+        kind, payload, rest = frames
         if kind == kinds.MAP:
             advice = _IN_MAP
-        elif kind == kinds.BLOCK and returning is variables["payload"].gi_frame:
+        elif kind == kinds.BLOCK and returning is payload.gi_frame:
             advice = _IN_A_RETURN
         else:
             return
-        if not is_program(node) or not _ignores_result(variables["rest"]):
+        if not is_program(node) or not _ignores_result(rest):
             return
         # In `map(free_sleep)`, no function of the user builds the node. Name the waiting do-block.
-        frame = returning or _waiting_block(variables["rest"])
+        frame = returning or _waiting_block(rest)
         if frame is not None:
             code = frame.f_code
             advice = f"{advice}; {_ON_PURPOSE}"

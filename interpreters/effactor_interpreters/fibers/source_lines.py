@@ -8,12 +8,12 @@ from gc import get_referents
 from types import AsyncGeneratorType, CoroutineType, FrameType, GeneratorType
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
+from effactor_interpreters.fibers.fiber_watcher import running_fibers
 from effactor_interpreters.fibers.user_code import is_user_file
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.fibers.frames import Frame
 
 
@@ -74,15 +74,16 @@ def line_in_blocks(frames: Frame) -> str:
 def line_of_operation() -> str:
     """Return the user's line that has caused the current operation or call, or "".
 
-    A do-block is suspended while its operation runs, so it is not on Python's stack. A running
-    fiber keeps its do-blocks in a local variable.
+    A do-block is suspended while its operation runs, so it is not on Python's stack. We get it from
+    the `FiberWatcher`.
     """
+    running = list(running_fibers().items())
     # `sys._getframe` is documented: https://docs.python.org/3/library/sys.html#sys._getframe
     frame: FrameType | None = sys._getframe(1)
     while frame is not None and not is_user_file(frame.f_code.co_filename):
-        if frame.f_code.co_qualname == "Fiber.start":
-            fiber: Fiber = frame.f_locals["self"]
-            line = line_in_blocks(frame.f_locals["frames"])
+        if frame.f_code.co_qualname == "Fiber.start" and running:
+            fiber, frames = running.pop()
+            line = line_in_blocks(frames)
             while not line and fiber.parent is not None:
                 fiber = fiber.parent
                 line = line_in_blocks(fiber.frames)
