@@ -13,7 +13,7 @@ from __future__ import annotations
 
 import re
 from collections import Counter, OrderedDict, defaultdict, deque
-from collections.abc import Callable, Generator, Iterable, Mapping
+from collections.abc import Callable, Generator, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from contextvars import ContextVar
 from functools import lru_cache, partial
@@ -169,7 +169,7 @@ def printable(text: str) -> str:
 
 _MAX_ITEMS: Final = 20  # how many items of a container we show
 _MAX_NESTED_ERRORS: Final = 10  # how deep we look for exceptions in the `args` of exceptions
-_SEARCHED_FOR_SETTINGS: Final = 10_000  # how many characters of an exception's argument we search
+_SEARCHED_FOR_SETTINGS: Final = 10_000  # how many parts of an exception's argument we search
 _MAX_LEVELS: Final = 4  # how many levels of nested containers we show
 _MAX_REDACTED_LENGTH: Final = (
     1_000_000  # how many characters of a value we format before we redact and shorten it
@@ -260,10 +260,35 @@ def _prints_secret(argument: Any, depth: int) -> bool:
 
 def _has_settings(value: object) -> bool:
     """Return whether the repr of *value* has a callable with settings near its start."""
-    if issubclass(class_of(value), str | bytes):
-        return False
-    text = _write(value, _SEARCHED_FOR_SETTINGS, level=0)
-    return any(form in text for form in ("functools.partial(", "<bound method ", "(...)"))
+    try:
+        parts = islice(_shown_parts(value, 0, frozenset()), _SEARCHED_FOR_SETTINGS)
+        return any(
+            issubclass(class_of(part), partial | MethodType) or _is_callable_object(part)
+            for part in parts
+        )
+    except Exception:  # a user's container may raise anything, and then we cannot rule them out
+        return True
+
+
+def _shown_parts(value: Any, level: int, outer: frozenset[int]) -> Iterator[object]:
+    """Yield *value* and the values in it that `_write` shows. *outer* detects cycles, by id."""
+    if id(value) in outer or _shared_name(value) is not None:
+        return
+    yield value
+    writer = _WRITERS_BY_REPR.get(class_of(value).__repr__)
+    parts: Iterable[object]
+    if writer is _error:
+        parts = value.args
+    elif writer is _container and level < _MAX_LEVELS:
+        level += 1
+        most = _MAX_SORTED_ITEMS if issubclass(class_of(value), set | frozenset) else _MAX_ITEMS
+        parts = islice(value, most)
+        if issubclass(class_of(value), dict):
+            parts = [*parts, *islice(value.values(), most)]
+    else:
+        parts = [content for _, content in repr_fields(value) or ()]
+    for part in parts:
+        yield from _shown_parts(part, level, outer | {id(value)})
 
 
 def _message_of(error: object, width: int) -> str:

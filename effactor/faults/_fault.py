@@ -7,7 +7,7 @@ unrelated messages change, but a time such as "after 0.5 seconds" may not.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, Final, Literal, TypeAlias, get_args
 
 from effactor._internal.arguments import Duration, check_choice, count, in_seconds, to_seconds
@@ -78,8 +78,10 @@ class Fault:
         target: Path of the affected actor; for `external` and `buggify` the name of the function or
             site.
         anchor: When the fault happens.
-        detail: Other parameters: sides of a partition, an outcome, numbers.
+        detail: Other parameters: sides of a partition, or an outcome.
         lasting: The duration in seconds of virtual time; None for no end.
+        skew: As in `clock`; 0 for other faults.
+        drift: As in `clock`; 0 for other faults.
     """
 
     kind: Kind
@@ -87,6 +89,8 @@ class Fault:
     anchor: Anchor
     detail: str = ""
     lasting: float | None = None
+    skew: float = 0.0
+    drift: float = 0.0
 
 
 def path_of(where: str, actor: object) -> str:
@@ -441,10 +445,8 @@ def clock(
     """
     skew = to_seconds(skew)
     check_clock("clock", skew, drift)
-    detail = f"{skew!r} {drift!r}"
-    return _planned(
-        "clock", actor, detail=detail, before_event=before_event, after_event=after_event, at=at
-    )
+    fault = _planned("clock", actor, before_event=before_event, after_event=after_event, at=at)
+    return replace(fault, skew=float(skew), drift=float(drift))
 
 
 def mailbox_full(actor: Where, *, call: int = 1) -> Fault:
@@ -503,9 +505,8 @@ def _planned(
     kind: Kind,
     actor: Where,
     *,
-    detail: str = "",
     lasting: Duration | None = None,
     **when: Duration | None,
 ) -> Fault:
     path = path_of(kind, actor)
-    return Fault(kind, path, anchor_of(kind, path, **when), detail, checked_duration(kind, lasting))
+    return Fault(kind, path, anchor_of(kind, path, **when), lasting=checked_duration(kind, lasting))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter, OrderedDict, defaultdict, deque
 from dataclasses import dataclass, field
+from functools import partial
 from typing import Any
 
 import attrs
@@ -12,7 +13,7 @@ from common import Point
 from pydantic import BaseModel, Field
 
 from effactor._internal.canonical import canonical
-from effactor._internal.quoting import error_text, quoted
+from effactor._internal.quoting import error_text, quoted, text_of
 from effactor.programs._names import brief
 
 
@@ -195,3 +196,32 @@ class Odd(Exception):
 )
 def test_an_error_is_written_as_in_a_traceback(error: object, text: str) -> None:
     assert error_text(error) == text
+
+
+WITH_KEY = partial(print, "key-4000")
+
+
+@pytest.mark.parametrize(
+    "argument",
+    [
+        [1, [WITH_KEY]],
+        {"a": WITH_KEY},
+        {WITH_KEY: 1},
+        {WITH_KEY},
+        Login(WITH_KEY),
+        [OSError(WITH_KEY)],
+    ],
+)
+def test_an_error_hides_the_settings_of_a_callable_inside_its_argument(argument: object) -> None:
+    assert "4000" not in text_of(ValueError(argument))
+
+
+def test_a_text_that_only_looks_like_a_callable_does_not_change_an_error() -> None:
+    error = ValueError(["write retry(...)"])
+    assert text_of(error) == str(error)
+
+
+def test_an_argument_that_contains_itself_has_no_settings() -> None:
+    login = Login(None)
+    login.user = login
+    assert text_of(ValueError(login)) == str(login)

@@ -17,7 +17,7 @@ from __future__ import annotations
 import base64
 import re
 import zlib
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from io import BytesIO
 from typing import Final, get_args
 
@@ -109,7 +109,7 @@ class Recording:
             for number in numbers:
                 _varint(data, number)
             _text(data, fault.target)
-            _text(data, fault.detail)
+            _text(data, fault.encode_parameters())
         data += _checksum(data)
         return PREFIX + base64.urlsafe_b64encode(bytes(data)).decode().rstrip("=")
 
@@ -196,14 +196,16 @@ def _read(reader: _TokenReader, scenario: str | None) -> Recording | None:
         at, events, message, lasting, default = (reader.varint() for _ in range(5))
         target = reader.text()
         detail = reader.text()
+        fault = RecordedFault(
+            kind, target, place, at, events, message, detail, lasting - 1, default
+        )
         if kind == "clock":
             skew, drift = map(float, detail.split(" "))
             # Validate the clock, because a token is untrusted input. A drift of -1 would cause a
             # division by zero.
             check_clock("decode", skew, drift)
-        faults.append(
-            RecordedFault(kind, target, place, at, events, message, detail, lasting - 1, default)
-        )
+            fault = replace(fault, detail="", skew=skew, drift=drift)
+        faults.append(fault)
     script = Script(tuple(deviations), tuple(faults))
     had = Conditions(
         DELIVERIES[delivery], jitter=jitter, order=TASK_ORDERS[order], max_delay=max_delay
