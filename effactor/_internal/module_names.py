@@ -74,7 +74,7 @@ def importable_module(module: str) -> str:
     if file is None:
         return module
     file_name = str(file).replace("\\", "/").rpartition("/")[2]
-    return file_name.removesuffix(".py")
+    return file_name.removesuffix(".pyc").removesuffix(".py")
 
 
 def public_module(module: str, qualname: str) -> str:

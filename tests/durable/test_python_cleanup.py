@@ -293,3 +293,20 @@ async def test_durable_reads_the_source_before_a_deploy_can_replace_it(
         async with durable:
             with pytest.raises(RunStuck, match="has a step in `finally`"):
                 await durable.run(module.order(), id="r")
+
+
+@pytest.mark.parametrize("has_source", [True, False])
+async def test_a_worker_logs_once_if_it_has_no_source(
+    load: Load, tmp_path: Path, caplog: pytest.LogCaptureFixture, *, has_source: bool
+) -> None:
+    module = load(block_with(ALLOWED[0]))
+    if not has_source:
+        (tmp_path / f"{module.__name__}.py").unlink()
+        linecache.clearcache()
+    async with ActorSystem() as system:
+        durable = Durable(system, tmp_path / "runs.db", [module.block, module.report])
+        assert caplog.messages == []  # it is not a worker yet
+        for run in "first", "second":
+            async with durable:
+                await durable.run(module.block(), id=run)
+    assert caplog.text.count(f"has no source for {module.__file__}, so") == (0 if has_source else 1)

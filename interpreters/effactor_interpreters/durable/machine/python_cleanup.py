@@ -176,6 +176,16 @@ def cleanup_step_of_helpers(block: GeneratorType[Any, Any, Any]) -> CleanupStep 
     return None
 
 
+def files_without_source(workflows: Iterable[Callable[..., object]]) -> list[str]:
+    """Return the files of *workflows* that we cannot read, and so cannot check."""
+    files = {
+        function.__code__.co_filename: function.__globals__
+        for function in map(_unwrapped, workflows)
+        if class_of(function) is FunctionType
+    }
+    return [file for file, variables in files.items() if not linecache.getlines(file, variables)]
+
+
 def cleanup_steps_from(workflows: Iterable[Callable[..., object]]) -> list[CleanupStep]:
     """Find the forbidden steps in *workflows*, and recursively in the generators they mention."""
     found = dict.fromkeys(workflows)
