@@ -81,7 +81,8 @@ class Unhandled(Effect[None]): ...
 def test_it_lists_each_operation_that_the_engine_leaves_to_an_interpreter() -> None:
     left = [name for name, operation in OPERATIONS.items() if operation not in ENGINE]
     effect = first_request_of(perform(Unhandled()))
-    assert sorted(row.name for row in ROWS) == sorted([*left, effect])
+    advice = "change the tables of operations in docs/workflows/write-an-interpreter.md"
+    assert sorted(row.name for row in ROWS) == sorted([*left, effect]), advice
 
 
 @pytest.mark.parametrize("name", [row.name for row in ROWS if row.name in OPERATIONS])

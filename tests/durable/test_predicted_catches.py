@@ -59,8 +59,9 @@ async def ship() -> None:
 
 
 def operation_of(kind: type[Any]) -> Any:
-    [operation] = [each for each in OPERATIONS if type(each) is kind]
-    return operation
+    examples = {type(each): each for each in OPERATIONS}
+    assert kind in examples, f"add the function that builds {kind.__name__} to `BUILDERS` above"
+    return examples[kind]
 
 
 class Order:
@@ -102,7 +103,7 @@ async def test_a_block_that_raises_again_is_stuck_before_the_cleanup(kind: type[
 
 
 def test_finally_may_contain_each_operation_that_is_no_step() -> None:
-    assert set(_NO_STEPS) == {*BUILDERS, pure, fail}
+    assert set(_NO_STEPS) == {*BUILDERS, pure, fail}, "change `_NO_STEPS` in python_cleanup.py"
 
 
 @pytest.mark.parametrize(

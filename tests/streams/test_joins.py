@@ -12,6 +12,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 from worlds import Simulated, in_one_of_each
 
+from effactor.interpreters import dry_run
 from effactor.streams import every, received, stream_of
 from effactor.streams._join import Pairs
 from effactor.topics import topic
@@ -142,6 +143,13 @@ async def test_an_item_that_comes_too_late_is_a_dead_letter(system: ActorSystem)
     pairs = await system.run_free(joined.to_list())
     assert len(pairs) == 2
     assert [(each.target, each.message) for each in system.dead_letters] == [("join", old)]
+
+
+def test_a_dry_run_shows_an_item_that_comes_too_late() -> None:
+    both = stream_of([Item("a", 10), Item("a", 6)]) & stream_of([Item("a", 8)])
+    trace = dry_run(both.join("key", within=5, time="time", late=3).to_list().map(len))
+    assert "is too late for a join" in str(trace)
+    assert str(trace).endswith("returns 1")
 
 
 def third(number: int) -> str:
