@@ -26,6 +26,17 @@ def test_the_page_for_contributors_names_each_folder_of_the_runtime() -> None:
     assert [folder for folder in folders if f"`{folder}`" not in page] == []
 
 
+def test_the_recipes_for_contributors_name_the_code_as_it_is() -> None:
+    root = PACKAGE.parents[1]
+    page = (root / "CONTRIBUTING.md").read_text("utf-8")
+    recipes = page.partition("## Extend effactor")[2].partition("\n## ")[0]
+    places = re.findall(r"(?:`(\w+)`\s+of\s+)?`([\w/-]+\.(?:py|md|html))`", recipes)
+    assert places
+    for name, path in places:
+        folder = root if path.startswith(("effactor/", "docs/", "tests/")) else PACKAGE
+        assert name in (folder / path).read_text("utf-8"), f"{path} lacks {name}"
+
+
 def test_the_init_of_each_package_names_its_modules() -> None:
     inits = [*PACKAGE.rglob("__init__.py"), *Path(effactor.__file__).parent.rglob("__init__.py")]
     unnamed: list[Path] = []

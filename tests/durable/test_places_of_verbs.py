@@ -8,7 +8,7 @@ from unittest.mock import AsyncMock
 import pytest
 
 from effactor.cli._runs import runs
-from effactor.interpreters import Durable, DurableClient, ui
+from effactor.durable import Durable, DurableClient, ui
 from effactor_interpreters.durable.engine import Engine
 from effactor_interpreters.durable.pages import actions, app, rendering
 from effactor_interpreters.durable.pages.actions import VERBS, Verb

@@ -59,9 +59,9 @@ async def ship() -> None:
 
 
 def operation_of(kind: type[Any]) -> Any:
-    examples = {type(each): each for each in OPERATIONS}
-    assert kind in examples, f"add the function that builds {kind.__name__} to `BUILDERS` above"
-    return examples[kind]
+    examples = [each for each in OPERATIONS if type(each) is kind]
+    assert len(examples) == 1, f"add the function that builds {kind.__name__} to `BUILDERS` above"
+    return examples[0]
 
 
 class Order:

@@ -14,7 +14,9 @@ from effactor.traces import _record
 from effactor_interpreters.dry_run import operations as dry_operations
 from effactor_interpreters.dry_run.answers import Answers
 from effactor_interpreters.dry_run.interpreter import Recorder
-from effactor_interpreters.durable import requests, step_codec, steps
+from effactor_interpreters.durable import step_codec
+from effactor_interpreters.durable.machine import requests
+from effactor_interpreters.durable.records import steps
 from effactor_interpreters.fibers.synchronous import ENGINE
 from effactor_interpreters.runtime.system import operations as live_operations
 from effactor_interpreters.runtime.system.retried_steps import _counted
