@@ -81,7 +81,7 @@ def line_of_operation() -> str:
     # `sys._getframe` is documented: https://docs.python.org/3/library/sys.html#sys._getframe
     frame: FrameType | None = sys._getframe(1)
     while frame is not None and not is_user_file(frame.f_code.co_filename):
-        if frame.f_code.co_qualname == "Fiber.start" and running:
+        if frame.f_code.co_qualname == "Fiber._start_watched" and running:
             fiber, frames = running.pop()
             line = line_in_blocks(frames)
             while not line and fiber.parent is not None:
