@@ -308,7 +308,7 @@ def shorten_signatures(
     """Leave out private parameters, and the modules in a signature that Sphinx cannot parse."""
     if signature is None:
         return None
-    signature = re.sub(r", _\w+: [^=]+ = (None|\(\)|'')", "", signature)
+    signature = re.sub(r", _\w+: [^=]+ = (None|<factory>|\(\)|'')", "", signature)
     if "<" in signature:  # a default such as <factory> is no Python
         signature = re.sub(r"~(\w+\.)+", "", signature)
     return signature, result

@@ -977,7 +977,8 @@ async def test_wrong_credentials_fail_in_one_line_without_the_password(
     broker = at.broker(session_timeout=3, config=config | {"sasl.password": PASSWORD + "!"})
     with pytest.raises(PermissionError, match=rf"^.*{kafka_sasl} refuses the credentials.*$") as it:
         await at.system(broker)
-    assert PASSWORD not in f"{it.value!r} {broker!r} {vars(broker)} {caplog.text}"
+    shown = f"{it.value!r} {broker!r} {vars(broker)} {vars(broker._backend)} {caplog.text}"
+    assert PASSWORD not in shown
     assert (capfd.readouterr().err, lines(caplog)) == ("", [])
 
 
