@@ -117,7 +117,7 @@ def test_a_durable_run_performs_each_operation_or_refuses_it_on_purpose() -> Non
 
 
 def test_temporal_checks_each_field_of_a_step() -> None:
-    fields = {name for cls in steps.STEPS for name in names_of(cls) or ()}
+    fields = {name for cls in step_codec._KINDS.values() for name in names_of(cls) or ()}
     not_plain_data = {"function", "actor", "topic", "effect", "message"}
     missing = fields - not_plain_data - set(step_codec._FIELD_CLASSES)
     assert_none_missing(missing, table("_FIELD_CLASSES", step_codec))
