@@ -164,11 +164,6 @@ class Unstarted(Actor[Any]):
         cell.fail_soon(Restart(self._error, None, instance_of(cell), delay, "wait"))
         return stash()
 
-    @override
-    def load_state(self, state: object) -> None:
-        """Raise the start error, because there is no real instance to load the state into."""
-        raise self._error
-
 
 def wait_unstarted(cell: Cell, error: BaseException) -> Steps[None]:
     """Leave an actor unstarted after its restart has failed, and fail its queued messages.
