@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING
 
 from docutils import nodes
 from sphinx import addnodes
+from sphinx.domains.python import PyFunction
 from sphinx.util.docutils import SphinxDirective
 from typing_extensions import override
 
@@ -81,6 +82,9 @@ autodoc_member_order = "bysource"
 autodoc_typehints_format = "short"
 # The signature shows the types; a docstring does not repeat them.
 autodoc_typehints = "signature"
+# A longer signature gets one line for each parameter.
+python_maximum_signature_line_length = 88
+toc_object_entries_show_parents = "hide"
 # A class whose docstring lists its attributes would else describe them twice.
 napoleon_use_ivar = True
 
@@ -305,13 +309,28 @@ def shorten_signatures(
     signature: str | None,
     result: str | None,
 ) -> tuple[str, str | None] | None:
-    """Leave out private parameters, and the modules in a signature that Sphinx cannot parse."""
+    """Leave out private parameters, and values such as `<factory>` that Sphinx cannot parse."""
     if signature is None:
         return None
-    signature = re.sub(r", _\w+: [^=]+ = (None|<factory>|\(\)|'')", "", signature)
-    if "<" in signature:  # a default such as <factory> is no Python
-        signature = re.sub(r"~(\w+\.)+", "", signature)
-    return signature, result
+    signature = re.sub(r", _\w+: [^=]+ = (None|\(\)|''|<factory>)", "", signature)
+    signature = re.sub(r"<class '(\w+)'>", r"\1", signature)
+    return re.sub(r"<.*?>(?=[],)])", "...", signature), result
+
+
+class FunctionWithParamSpec(PyFunction):
+    """Repairs `P.args` and `P.kwargs`, which autodoc writes as the unparsable `~typing.~P`.
+
+    The event `autodoc-process-signature` cannot do that, because it does not see overloads. Delete
+    this class when the test of signatures in `tests/docs/test_pages.py` passes without it.
+    """
+
+    @override
+    def get_signatures(self) -> list[str]:
+        """Return the signature of each overload."""
+        return [
+            re.sub(r"(args|kwargs): ~typing\.~P", r"\1: P.\1", signature).replace("[~P]", "P")
+            for signature in super().get_signatures()
+        ]
 
 
 def keep_out_of_sidebar(app: Sphinx, _doctree: nodes.document) -> None:
@@ -352,6 +371,7 @@ def setup(app: Sphinx) -> None:
     app.connect("autodoc-process-docstring", shorten_types_of_attributes, priority=600)
     app.connect("autodoc-process-docstring", mark_provisional, priority=700)
     app.connect("autodoc-process-signature", shorten_signatures)
+    app.add_directive_to_domain("py", "function", FunctionWithParamSpec, override=True)
     app.add_directive("mermaid", Mermaid)
     app.connect("html-page-context", load_mermaid)
     app.connect("doctree-read", keep_out_of_sidebar)

@@ -278,3 +278,30 @@ def test_the_reference_marks_what_is_provisional() -> None:
         assert "is stable" in description(path), path
     for path, members in LEVELS.provisional_members.items():
         assert f": {', '.join(members)}." in description(path), path
+
+
+API_PAGES = [
+    page_of(module).stem for module in (*LEVELS.stable_modules, *LEVELS.provisional_modules)
+]
+WORDS_OF_A_LONG_PAGE = 2000
+# The signatures that are cut off, or have a long list of parameters that is not split into lines.
+UNWRAPPED = """(all) => all
+  .filter((e) => e.scrollWidth > e.clientWidth
+    || [...e.querySelectorAll(":scope > .sig-param")].map((p) => p.innerText).join().length > 100)
+  .map((e) => e.innerText)"""
+
+
+def test_each_long_page_of_the_api_has_headings_and_all_signatures_wrap(
+    page: Page, site: str
+) -> None:
+    without_headings: list[str] = []
+    unwrapped: list[str] = []
+    page.set_viewport_size({"width": 375, "height": 900})
+    for name in API_PAGES:
+        page.goto(f"{site}/reference/{name}.html")
+        is_long = len(page.locator("article").inner_text().split()) > WORDS_OF_A_LONG_PAGE
+        if is_long and page.locator("h1 ~ dl.py").count():
+            without_headings.append(name)
+        unwrapped += page.locator("dt.sig").evaluate_all(UNWRAPPED)
+    assert without_headings == []
+    assert unwrapped == []

@@ -15,8 +15,11 @@ import effactor
 
 PAGES = sorted((Path(__file__).parents[2] / "docs" / "reference").glob("*.md"))
 _MODULE = re.compile(r"^\.\. automodule:: (\S+)\n((?:   :.*\n)*)", re.MULTILINE)
-_CLASS = re.compile(r"^\.\. autoclass:: (effactor(?:\.\w+)?)\.(\w+)$", re.MULTILINE)
-_TYPE = re.compile(r"^\.\. py:(?:type|data):: (\w+)$", re.MULTILINE)
+_OBJECT = re.compile(
+    r"^\.\. auto(?:class|exception|function):: (effactor(?:\.[a-z]\w*)*)\.(\w+)(?:\(\))?$",
+    re.MULTILINE,
+)
+_TYPE = re.compile(r"^\.\. py:(?:type|data|decorator):: (\w+)$", re.MULTILINE)
 
 
 def described(page: str) -> set[int]:
@@ -25,11 +28,12 @@ def described(page: str) -> set[int]:
     for module, options in _MODULE.findall(page):
         given = dict(re.findall(r":([\w-]+): ?(.*)", options))
         exported = getattr(importlib.import_module(module), "__all__", ())
-        members = given["members"].split(", ") if given["members"] else exported
-        names |= {(module, name) for name in members}
+        if "members" in given:
+            members = given["members"].split(", ") if given["members"] else exported
+            names |= {(module, name) for name in members}
         names -= {(module, name) for name in given.get("exclude-members", "").split(", ")}
         names |= {(module, name) for name in _TYPE.findall(page)}
-    names |= {*_CLASS.findall(page)}
+    names |= {*_OBJECT.findall(page)}
     return {id(getattr(importlib.import_module(module), name)) for module, name in names}
 
 
