@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import compileall
 import py_compile
 import re
+import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -13,7 +15,8 @@ import pytest
 
 pytestmark = pytest.mark.process
 
-README: Final = (Path(__file__).parents[2] / "README.md").read_text("utf-8")
+ROOT: Final = Path(__file__).parents[2]
+README: Final = (ROOT / "README.md").read_text("utf-8")
 EXAMPLES: Final = dict(re.findall(r"(?ms)^```python\n# (\w+)\.py\n(.*?)^```$", README))
 
 # pytest collects no `.pyc` files, so this script calls the README's tests itself.
@@ -113,9 +116,23 @@ def run_main(
     return done
 
 
-def test_the_examples_of_the_readme_print_the_same(tmp_path: Path) -> None:
+def install_compiled_effactor(folder: Path) -> Path:
+    """Compile effactor in one folder and move it to another, as the build of an image may."""
+    build = folder / "build"
+    for package in ROOT / "effactor", ROOT / "interpreters/effactor_interpreters":
+        shutil.copytree(package, build / package.name, ignore=shutil.ignore_patterns("__pycache__"))
+    assert compileall.compile_dir(build, quiet=1, legacy=True)
+    for file in build.rglob("*.py"):
+        file.unlink()
+    return build.rename(folder / "installed")
+
+
+def test_the_examples_of_the_readme_print_the_same(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     modules = EXAMPLES | {"main": USES_EXAMPLES}
     with_source = run_main(tmp_path, modules, "py")
+    monkeypatch.setenv("PYTHONPATH", str(install_compiled_effactor(tmp_path)))
     without_source = run_main(tmp_path, modules, "pyc")
     assert with_source.stdout.endswith("paid\n")
     assert without_source.stdout == with_source.stdout

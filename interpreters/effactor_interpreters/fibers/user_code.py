@@ -28,7 +28,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from effactor._internal.applications import add_application, application_files, on_new_application
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
+    from collections.abc import Callable, Iterator, Mapping
 
 
 def _folder_of(package: str) -> str:
@@ -37,7 +37,16 @@ def _folder_of(package: str) -> str:
     return os.path.dirname(str(spec.origin)) + os.sep
 
 
-OWN_FOLDERS: Final = (_folder_of("effactor"), _folder_of("effactor_interpreters"))
+def _compiled_folder_of(function: Callable[..., object]) -> str:
+    """Return the folder of the package that has *function* in a subpackage, as its frames say."""
+    return os.path.dirname(os.path.dirname(function.__code__.co_filename)) + os.sep
+
+
+OWN_FOLDERS: Final = (
+    *(_folder_of("effactor"), _folder_of("effactor_interpreters")),
+    # A `.pyc` file without source keeps the path at which it was compiled.
+    *(_compiled_folder_of(add_application), _compiled_folder_of(_folder_of)),
+)
 """The folders of effactor's own code. Reports hide stack frames from these folders."""
 
 _STDLIB: Final = os.path.dirname(os.path.dirname(_folder_of("collections"))) + os.sep
