@@ -6,13 +6,13 @@ import asyncio
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from lives import Engine, simulated
+from lives import FIRST_ORDER, FURTHER_ORDERS, Engine, run_in_orders
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine
 
     EngineTest = Callable[[Engine], Coroutine[Any, Any, None]]
-    CollectedTest = Callable[[str, pytest.FixtureRequest], None]
+    CollectedTest = Callable[[str, tuple[int, ...], pytest.FixtureRequest], None]
 
 ENGINES: dict[str, Callable[[pytest.FixtureRequest], Engine]] = {
     "simulated": lambda _: Engine("shop.db", {}, id="r"),
@@ -36,18 +36,25 @@ def on_engines(*kinds: str) -> Callable[[EngineTest], CollectedTest]:
     """Run a test, whose one argument is an `Engine`, on each of these."""
 
     def decorate(test: EngineTest) -> CollectedTest:
-        def run(kind: str, request: pytest.FixtureRequest) -> None:
+        def run(kind: str, seeds: tuple[int, ...], request: pytest.FixtureRequest) -> None:
             engine = (ENGINES | _MORE_ENGINES)[kind](request)
             if kind == "simulated":
-                simulated(test)(engine)
+                run_in_orders(lambda: test(engine), seeds)
             else:
                 asyncio.run(test(engine))
 
         marked = [
-            pytest.param(kind, marks=() if kind in _QUICK else pytest.mark.process)
+            pytest.param(
+                kind, FIRST_ORDER, id=kind, marks=() if kind in _QUICK else pytest.mark.process
+            )
             for kind in kinds
         ]
-        return pytest.mark.parametrize("kind", marked)(run)
+        if "simulated" in kinds:
+            thorough = pytest.mark.thorough
+            marked.append(
+                pytest.param("simulated", FURTHER_ORDERS, id="further-orders", marks=thorough)
+            )
+        return pytest.mark.parametrize(("kind", "seeds"), marked)(run)
 
     return decorate
 

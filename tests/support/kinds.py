@@ -1,7 +1,8 @@
 """The kind of a test decides when it runs. The root conftest.py loads this.
 
-pyproject.toml describes the marks `search`, `process` and `campaign`. `make test` runs the tests
-that have none of them, and the gate all but `campaign`. parts.py divides the marked tests further.
+pyproject.toml describes the marks `thorough`, `search`, `process` and `campaign`. `make test` runs
+the tests that have none of them, and the gate all but `campaign`. parts.py divides the marked tests
+further.
 """
 
 from __future__ import annotations
@@ -38,6 +39,16 @@ BUSY_SERVERS: Final = ("kafka", "temporal")
 LONG_GROUPS: Final = {*BUSY_SERVERS, "tests/hosts/test_ray.py"}
 """The groups of `_group_of` that take minutes."""
 
+QUICK_CASES: Final = 3
+"""How many cases of a parametrized test `make test` runs, in each world and each interpreter."""
+
+CHECKLISTS: Final = (
+    "tests/api/",
+    "tests/actors/test_options_of_mailboxes.py",
+    "tests/durable/test_places_of_verbs.py",
+)
+"""`make test` runs all cases of these: the last case shows what a new name or option lacks."""
+
 _GROUP: Final = pytest.StashKey[str]()
 _stop_of_group: dict[str, Callable[[], None]] = {}
 
@@ -56,6 +67,22 @@ def _needs_another_process(item: pytest.Item) -> bool:
         return not SERVERS.keys().isdisjoint(item.fixturenames)
     # It is a block of a page. Guides run commands, and use the group `libraries`.
     return item.path != item.config.rootpath / "README.md"
+
+
+def _mark_further_cases(items: list[pytest.Item]) -> None:
+    """Leave all but the first unmarked cases of each parametrized test to the gate."""
+    seen: Counter[object] = Counter()
+    for item in items:
+        case = getattr(item, "callspec", None)
+        if case is None or _has_mark(item, "thorough", "search", "process", "campaign"):
+            continue
+        if item.nodeid.startswith(CHECKLISTS):
+            continue
+        test, _, _ = item.nodeid.partition("[")
+        key = test, case.params.get("world"), case.params.get("interpreter")
+        seen[key] += 1
+        if seen[key] > QUICK_CASES:
+            item.add_marker(pytest.mark.thorough)
 
 
 def _may_draw_other_cases(item: pytest.Item) -> bool:
@@ -126,6 +153,7 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     for item in items:
         if _needs_another_process(item):
             item.add_marker(pytest.mark.process)
+    _mark_further_cases(items)
     if config.getoption("campaign"):
         if config.option.markexpr == "not campaign":  # the default, of pyproject.toml
             config.option.markexpr = ""

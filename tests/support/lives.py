@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import inspect
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
 from functools import wraps
@@ -24,6 +25,10 @@ if TYPE_CHECKING:
     from effactor_interpreters.durable.records.events import JournalEvent
 
 P = ParamSpec("P")
+
+# The seeds of a simulated test. `make test` leaves the further orders to the gate.
+FIRST_ORDER = (0,)
+FURTHER_ORDERS = (1, 2)
 
 DAY = 86_400
 SUSPENDED = "suspended"
@@ -210,19 +215,33 @@ async def ticking(work: Awaitable[Any]) -> Any:
     return task.result()
 
 
+def run_in_orders(test: Callable[[], Awaitable[None]], seeds: tuple[int, ...]) -> None:
+    """Run a test in the simulator, once for each seed."""
+
+    async def scenario() -> bool:
+        await test()
+        return True
+
+    for seed in seeds:
+        ended = simulate(scenario, seed, jitter=0)
+        if ended.error is not None:
+            raise ended.error
+        assert ended.value
+
+
 def simulated(test: Callable[P, Awaitable[None]]) -> Callable[P, None]:
-    """Run a test in virtual time, on the real SQL in memory, in three orders."""
+    """Run a test in virtual time, on the real SQL in memory, in three orders.
+
+    The fixture `order_seeds` divides the orders into two cases. A direct call runs all three.
+    """
 
     @wraps(test)
-    def run(*args: P.args, **kwargs: P.kwargs) -> None:
-        async def scenario() -> bool:
-            await test(*args, **kwargs)
-            return True
+    def run(
+        *args: Any, order_seeds: tuple[int, ...] = FIRST_ORDER + FURTHER_ORDERS, **kwargs: Any
+    ) -> None:
+        run_in_orders(lambda: test(*args, **kwargs), order_seeds)
 
-        for seed in range(3):
-            ended = simulate(scenario, seed, jitter=0)
-            if ended.error is not None:
-                raise ended.error
-            assert ended.value
-
+    parameters = inspect.signature(test).parameters.values()
+    seeds = inspect.Parameter("order_seeds", inspect.Parameter.KEYWORD_ONLY)
+    vars(run)["__signature__"] = inspect.Signature([*parameters, seeds])
     return run

@@ -21,6 +21,7 @@ from unittest import mock
 
 import hanging
 import pytest
+from lives import FIRST_ORDER, FURTHER_ORDERS
 from typing_extensions import TypeVar
 
 from effactor import ActorRef, ActorSystem
@@ -253,6 +254,18 @@ def world(request: pytest.FixtureRequest) -> World:
     """One of the worlds."""
     selected: World = request.param
     return selected
+
+
+@pytest.fixture(
+    params=[
+        pytest.param(FIRST_ORDER, id="first-order"),
+        pytest.param(FURTHER_ORDERS, id="further-orders", marks=pytest.mark.thorough),
+    ]
+)
+def order_seeds(request: pytest.FixtureRequest) -> tuple[int, ...]:
+    """The orders of a test with `lives.simulated`. `make test` runs only the first."""
+    seeds: tuple[int, ...] = request.param
+    return seeds
 
 
 def _in_a_world(test: Callable[..., Awaitable[None]]) -> Callable[..., None]:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
+from kinds import CHECKLISTS
 
 TESTS = """
 import pytest
@@ -30,7 +31,9 @@ def session(
     pytester: pytest.Pytester, tests: str, *arguments: str, folder: str = "tests/durable"
 ) -> pytest.RunResult:
     pytester.syspathinsert(Path(__file__).parents[1] / "support")
-    pytester.makeini("[pytest]\naddopts = -m 'not campaign'\nmarkers =\n process\n campaign")
+    pytester.makeini(
+        "[pytest]\naddopts = -m 'not campaign'\nmarkers =\n thorough\n process\n campaign"
+    )
     pytester.makepyfile(**{f"{folder}/test_it": tests})
     return pytester.runpytest_inprocess("-p", "kinds", "-v", *arguments)
 
@@ -57,6 +60,33 @@ def test_a_selection_has_the_tests_of_its_kinds(
     result = session(pytester, TESTS, *arguments)
     passed = [line.split()[0] for line in result.outlines if " PASSED " in line]
     assert [test.partition("::test_")[2] for test in passed] == expected
+
+
+CASES = """
+import pytest
+
+@pytest.mark.parametrize("{name}", "ab")
+@pytest.mark.parametrize("case", [pytest.param(0, marks=pytest.mark.process), 1, 2, 3, 4])
+def test_it(case, {name}): ...
+"""
+
+
+@pytest.mark.parametrize("name", ["world", "interpreter"])
+def test_three_unmarked_cases_stay_quick_in_each_world_and_interpreter(
+    pytester: pytest.Pytester, name: str
+) -> None:
+    result = session(pytester, CASES.format(name=name), "-m", "thorough")
+    result.assert_outcomes(passed=2)
+    result.stdout.fnmatch_lines(["*4-a* PASSED *", "*4-b* PASSED *"])
+
+
+def test_each_checklist_exists(pytestconfig: pytest.Config) -> None:
+    assert [path for path in CHECKLISTS if not (pytestconfig.rootpath / path).exists()] == []
+
+
+def test_all_cases_of_the_api_stay_quick(pytester: pytest.Pytester) -> None:
+    result = session(pytester, CASES.format(name="world"), "-m", "not thorough", folder="tests/api")
+    result.assert_outcomes(passed=10)
 
 
 def test_an_unmarked_test_gets_no_server_by_its_name(pytester: pytest.Pytester) -> None:
