@@ -23,6 +23,7 @@ ref.ask_politely
 """
 
 
+@pytest.mark.thorough
 def test_an_example_that_uses_what_is_gone_fails(pytester: pytest.Pytester) -> None:
     pytester.makeconftest((_TESTS.parent / "conftest.py").read_text(encoding="utf-8"))
     scope = "asyncio_default_fixture_loop_scope = function"  # or pytest-asyncio warns

@@ -135,6 +135,7 @@ async def change_files(durable: Durable, guide: Any, files: range, pause: float 
         await asyncio.sleep(pause)
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("kill_after", [10, 130], ids=["in the step", "while it collects"])
 def test_a_burst_becomes_full_batches_despite_a_kill(kill_after: int) -> None:
     work = Work()
@@ -151,6 +152,7 @@ def test_a_burst_becomes_full_batches_despite_a_kill(kill_after: int) -> None:
     assert work.subjects() == [[*range(100)], [*range(100, 200)], [*range(200, 230)]]
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     ("pause", "quiet", "first_sizes"),
     [(20, ".timeout(30)", {15, 16}), (30, ".timeout(30)", set(range(1, 12))), (70, "", {5})],
@@ -266,6 +268,7 @@ async def seconds_for(durable: Durable, job: Any, run: str) -> float:
     return time.time() - began
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     ("change", "backlog", "longest_wait"),
     [
@@ -297,6 +300,7 @@ def test_urgent_jobs_pass_a_backlog_with_corrupt_files_also_after_a_kill(
     play(scenario)
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     ("limits", "backlog"),
     [("OCR.with_permit(ocr(file))", 150), ("BULK.with_permit(OCR.with_permit(ocr(file)))", 30)],

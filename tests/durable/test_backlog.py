@@ -7,6 +7,7 @@ import time
 from contextlib import asynccontextmanager
 from typing import TYPE_CHECKING, Any, Final
 
+import pytest
 from lives import SERVICE, outsider, simulated
 
 from effactor import (
@@ -116,6 +117,7 @@ async def test_a_backlog_waits_in_the_database_and_keeps_the_threads_busy() -> N
         assert await states(durable) == ["succeeded"] * 12
 
 
+@pytest.mark.thorough
 @simulated
 async def test_a_backlog_also_waits_there_if_its_first_steps_need_no_thread() -> None:
     async with outsider(*PROGRAMS, path=RUNS) as durable:

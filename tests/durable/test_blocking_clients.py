@@ -133,6 +133,7 @@ async def test_a_deployment_may_replace_free_call_by_free_thread(engine: Engine)
     assert provider.keys[1] == provider.keys[2]
 
 
+@pytest.mark.thorough
 def test_a_sweep_loses_the_answer_of_a_step_that_is_retried_on_an_exception() -> None:
     main = as_main(free_thread(charge, 5).retry(1, on=ConnectionError))
     attempts: list[int] = []

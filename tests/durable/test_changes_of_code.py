@@ -448,6 +448,7 @@ async def test_a_thousand_timeouts_in_a_row_do_not_change_the_winner_of_a_race()
     assert await life(race(first, pure("second"))) == "first"
 
 
+@pytest.mark.thorough
 @simulated
 async def test_branches_that_wait_in_each_round_take_turns_despite_many_timeouts() -> None:
     rounds = FUEL  # enough that one branch overtakes the other more than `FUEL` times in all

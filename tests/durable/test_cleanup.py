@@ -177,6 +177,7 @@ CLEANUPS: Final[Bodies] = {
 }
 
 
+@pytest.mark.thorough
 @on_each_engine
 async def test_nothing_outside_of_a_cleanup_catches_its_error(engine: Engine) -> None:
     reset(charge=ALWAYS, refund=ALWAYS)
@@ -267,6 +268,7 @@ def refund_in_time() -> Do[None, Any]:
         yield from fail("too slow")
 
 
+@pytest.mark.thorough
 @on_each_engine
 async def test_a_cleanup_that_times_out_is_resumed_with_its_key(engine: Engine) -> None:
     refunds: dict[str, Any] = {
@@ -815,6 +817,7 @@ async def test_a_refusal_names_its_line_and_comes_before_the_step(engine: Engine
     assert provider.calls == ["first"]
 
 
+@pytest.mark.thorough
 @on_each_engine
 async def test_cancel_and_fail_refund_a_run_that_is_refused(engine: Engine) -> None:
     bodies = {
@@ -985,6 +988,7 @@ PLACES_OF_BUGS: Final[Bodies] = {
 }
 
 
+@pytest.mark.thorough
 @on_each_engine
 async def test_fixed_code_finishes_the_cleanup_wherever_the_bug_was(engine: Engine) -> None:
     bodies: Bodies = {}
@@ -1409,6 +1413,7 @@ async def test_a_caller_is_told_of_the_stuck_descendants_for_which_a_run_waits(
         assert await end_of(durable, "r") == ["parse", "corrupt", "corrupt"]
 
 
+@pytest.mark.thorough
 @on_each_engine
 async def test_a_caller_waits_while_something_else_can_move_the_run(engine: Engine) -> None:
     reset(corrupt=ALWAYS)
@@ -1433,6 +1438,7 @@ async def state_of(durable: Durable, run: str) -> str:
     return (await durable.status(run)).state
 
 
+@pytest.mark.thorough
 @on("simulated")
 async def test_a_caller_is_told_of_many_stuck_children_when_the_last_other_wait_ends(
     engine: Engine,

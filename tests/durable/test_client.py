@@ -197,6 +197,7 @@ def test_in_a_simulation_it_reaches_the_simulated_runs() -> None:
     assert simulate(scenario, jitter=0).digest == first.digest
 
 
+@pytest.mark.thorough
 def test_in_a_sweep_it_reaches_the_swept_runs() -> None:
     @program
     def wakes_itself() -> Do[object]:

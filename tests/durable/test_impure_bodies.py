@@ -206,6 +206,7 @@ def test_a_simulation_puts_the_generator_of_random_back() -> None:
     assert "random" not in vars(random.choice.__self__)  # type: ignore[attr-defined]
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     ("action", "cause"),
     [

@@ -182,6 +182,7 @@ async def test_bad_input_leaves_the_transaction_of_the_caller_usable(engine: Eng
         assert await durable.result("r") == "the first signal"
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("each", CONSTRUCTORS, ids=lambda each: each.words)
 async def test_a_constructor_refuses_bad_input(each: Input) -> None:
     await assert_refused([each])

@@ -31,6 +31,7 @@ async def stuck_runs(path: Path) -> dict[str, RunStuck]:
         return await durable_of(system, path).check()
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("journal", sorted(JOURNALS.glob("*.sql")), ids=lambda path: path.stem)
 def test_the_runs_of_a_release_continue(
     journal: Path, tmp_path: Path, caplog: pytest.LogCaptureFixture

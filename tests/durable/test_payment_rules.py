@@ -804,6 +804,7 @@ AFTER_THE_BUG: Final[dict[str, Program[Any, Any]]] = {
 }
 
 
+@pytest.mark.thorough
 @on_each_engine
 async def test_a_fix_that_is_deployed_during_a_cleanup_lets_that_finish(engine: Engine) -> None:
     refund = free_call(refund_after_the_fix)

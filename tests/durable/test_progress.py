@@ -340,6 +340,7 @@ async def test_the_driver_writes_at_once_and_then_every_50_ms() -> None:
     assert delays == [0, 0, 50, 50, 100, 100, 150, 1126]
 
 
+@pytest.mark.thorough
 @on_sql
 async def test_a_fast_writer_is_stopped_and_a_run_keeps_its_latest_16_mib(engine: Engine) -> None:
     half = "x" * (MIB // 2)

@@ -85,6 +85,7 @@ def test_a_service_continues_on_postgres(release: Path, postgres_url: str) -> No
     assert ends == json_of(release / "postgres.json")
 
 
+@pytest.mark.thorough
 @each_release
 def test_the_workflow_fits_the_histories_of_temporal(release: Path) -> None:
     asyncio.run(replay_histories(histories_of(release)))

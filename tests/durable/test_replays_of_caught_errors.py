@@ -146,6 +146,7 @@ async def test_each_engine_warns_once_and_refine_ends_the_replays_and_the_warnin
     assert len(warnings_in(caplog)) == 1
 
 
+@pytest.mark.thorough
 @pytest.mark.usefixtures("_early_warning")
 @pytest.mark.parametrize("wrapper", WRAPPERS)
 @pytest.mark.parametrize(
@@ -181,6 +182,7 @@ async def test_in_a_cleanup_the_warning_names_only_the_cure_that_works_there(
     assert "catch it directly around its step" in text
 
 
+@pytest.mark.thorough
 @pytest.mark.usefixtures("_early_warning")
 @pytest.mark.parametrize(("count", "expected"), [(2, 0), (8, 1)])
 async def test_again_starts_the_count_anew_and_repeats_no_warning(

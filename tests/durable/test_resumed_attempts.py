@@ -31,6 +31,7 @@ class Provider:
             raise ConnectionError
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("shape", ["on", "or_defect"])
 @simulated
 async def test_each_resume_keeps_the_rate_and_the_key(shape: str) -> None:

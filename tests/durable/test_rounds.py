@@ -144,6 +144,7 @@ async def test_an_id_is_free_again_and_each_round_has_its_own_call_and_keys(engi
             await durable.signal("r", "wanted")
 
 
+@pytest.mark.thorough
 @on_sql
 async def test_unread_signals_begin_rounds_with_the_latest_start(engine: Engine) -> None:
     async with engine.process(*JOBS) as durable:
@@ -281,6 +282,7 @@ async def test_signals_wait_while_a_round_is_stuck(engine: Engine) -> None:
         assert "KeyError" in (await durable.status("r")).last_failure
 
 
+@pytest.mark.thorough
 @on_sql
 async def test_unread_signals_outlast_cancel_and_terminate(engine: Engine) -> None:
     async with engine.process(*JOBS) as durable:
@@ -524,6 +526,7 @@ async def test_terminate_frees_an_id_from_a_signal_whose_class_is_gone() -> None
             assert await rest(durable) == [1]
 
 
+@pytest.mark.thorough
 @simulated
 async def test_a_round_that_reads_nothing_does_not_rewrite_its_backlog() -> None:
     backlog = 300

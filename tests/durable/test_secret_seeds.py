@@ -248,6 +248,7 @@ async def test_on_temporal_runs_with_equal_ids_and_keys_draw_other_values(
     assert len({drawn.uuid for drawn in [*ours.values(), *theirs.values()]}) == 2 * len(KINDS)
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("kind", ["sqlite", pytest.param("temporal", marks=pytest.mark.process)])
 async def test_nothing_shows_a_part_of_the_secret_of_a_run(
     request: pytest.FixtureRequest,
@@ -333,6 +334,7 @@ async def test_a_live_uuid_does_not_follow_from_the_state_of_the_random_numbers(
         assert await system.run_free(free_uuid()) != first
 
 
+@pytest.mark.thorough
 def test_in_a_simulation_the_draws_of_all_runs_follow_from_its_seed() -> None:
     async def scenario() -> dict[str, Drawn]:
         async with Engine("shop.db", {}, id="unused").process(*PROGRAMS) as durable:

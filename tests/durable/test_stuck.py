@@ -194,6 +194,7 @@ def refunded_if_cancelled() -> Do[None]:
     yield from two_steps().on_interrupt(step("refund"))
 
 
+@pytest.mark.thorough
 @with_provider
 async def test_only_the_cancellation_of_a_stuck_run_runs_on_interrupt(engine: Engine) -> None:
     async with engine.process(refunded_if_cancelled) as durable:

@@ -118,6 +118,7 @@ class Sharing(Actor[int]):
         raise self.error
 
 
+@pytest.mark.thorough
 def test_an_exception_that_is_raised_again_has_the_notes_of_the_last_time(world: World) -> None:
     shared = ValueError("shared")
 
@@ -154,6 +155,7 @@ def test_an_awaited_call_replaces_the_note_of_a_plain_call(world: World) -> None
     assert note.endswith("later()")
 
 
+@pytest.mark.thorough
 def test_an_exception_that_many_actors_raise_keeps_the_latest_notes(world: World) -> None:
     shared = ValueError("shared")
 

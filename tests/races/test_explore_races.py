@@ -88,6 +88,7 @@ def buy_without_waiting() -> Do[str, Any]:
     return "bought"
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("buyer", [buy, buy_without_waiting])
 def test_a_race_of_programs_in_the_default_order_has_its_cause(buyer: Callable[[], Any]) -> None:
     failure = race_on_stock(buyer(), buyer()).failure
@@ -134,11 +135,13 @@ def race_for_a_seat(if_taken_meanwhile: Callable[[], object]) -> Verdict:
     )
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("crash", [lambda: Reply(500), lambda: 1 / 0])
 def test_a_crash_without_an_effect_is_an_error(crash: Callable[[], object]) -> None:
     assert race_of(race_for_a_seat(crash)).kind == "error"
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("status", [409, 412, 423, 429, 503])
 def test_a_refusal_without_an_effect_is_right(status: int) -> None:
     verdict = race_for_a_seat(lambda: Reply(status))
@@ -146,6 +149,7 @@ def test_a_refusal_without_an_effect_is_right(status: int) -> None:
     assert {name.split()[0] for name in verdict.allowed} == {"refusal"}
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("status", [409, 500])
 def test_a_refusal_or_a_crash_with_an_effect_is_of_the_kind_data(status: int) -> None:
     user: dict[str, object] = {}
@@ -185,6 +189,7 @@ def test_what_differs_or_fails_in_serial_runs_is_not_comparable(
     assert isinstance(verdict.failure.error, NotComparable)
 
 
+@pytest.mark.thorough
 def test_a_large_number_that_is_never_restored_is_not_taken_for_generated() -> None:
     account = {"balance": 100_000}
 

@@ -78,6 +78,7 @@ def test_lines_reach_the_log_while_one_run_lasts(tmp_path: Path) -> None:
     }
 
 
+@pytest.mark.thorough
 def test_a_line_is_printed_every_twenty_seconds_also_between_pairs(
     session: Session, monkeypatch: pytest.MonkeyPatch
 ) -> None:

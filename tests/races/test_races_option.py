@@ -432,6 +432,7 @@ def test_the_wallet_loses_an_update_on_sqlite_which_has_no_row_locks(tmp_path: P
     assert "1 failed, 1 passed" in output
 
 
+@pytest.mark.thorough
 def test_a_session_that_has_raced_nothing_fails_and_says_why(session: Session) -> None:
     result = session("def test_nothing(): pass", "--races")
     assert result.ret == pytest.ExitCode.TESTS_FAILED

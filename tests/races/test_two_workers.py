@@ -108,6 +108,7 @@ def test_only_the_tests_of_faulty_endpoints_fail(output: str) -> None:
     assert others == ["test_pair"]
 
 
+@pytest.mark.thorough
 def test_an_async_view_of_django_is_raced_behind_the_synchronous_client(tmp_path: Path) -> None:
     service = Path(__file__).with_name("blocking_django_with_races.py")
     shutil.copy(service, tmp_path / "test_views.py")

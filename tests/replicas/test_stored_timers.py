@@ -499,6 +499,7 @@ async def test_an_equal_every_stores_the_present_name_of_a_class_that_has_moved(
     assert bell.times == [10, 20]
 
 
+@pytest.mark.thorough
 @simulated
 async def test_a_slow_tick_beside_a_quick_timer_is_not_taken_for_a_crash(
     monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture

@@ -473,6 +473,7 @@ def test_a_typo(sim, monkeypatch):
 """
 
 
+@pytest.mark.thorough
 def test_fixtures_without_sim_outlive_the_actors(session: Any) -> None:
     result = session(WITH_FIXTURES, "--effactor-schedules=5")
     result.assert_outcomes(passed=8, failed=2)

@@ -349,6 +349,7 @@ def test_heartbeats_do_not_hide_the_race() -> None:
     assert not any("fires" in row for row in drawn)
 
 
+@pytest.mark.thorough
 def test_heartbeats_are_folded_if_no_race_explains_the_failure() -> None:
     failure = failure_among_heartbeats(workflows=1)
     assert len(failure.trace) > 300
@@ -383,6 +384,7 @@ def test_rounds_whose_values_alone_differ_are_folded_but_for_the_last() -> None:
     assert failure.diagram().count("Set(") == 3
 
 
+@pytest.mark.thorough
 def test_two_equal_rounds_are_drawn_both() -> None:
     def scenario(sim: Simulation) -> None:
         counter = sim.spawn(Counter, "counter")

@@ -107,6 +107,7 @@ def test_settling_ends_after_a_few_ticks_of_a_stored_timer(names: str) -> None:
     assert counts_after_settling(names, Every(60, "tick")) == {"tick": 6}
 
 
+@pytest.mark.thorough
 @on_one_and_three
 @pytest.mark.parametrize("slow", [Every(600, "slow"), Once(600, "slow")], ids=repr)
 def test_settling_waits_for_a_slow_timer_beside_a_quick_one(names: str, slow: Every | Once) -> None:
@@ -179,6 +180,7 @@ def test_a_deadlock_names_the_actor_whose_lease_is_awaited() -> None:
     assert f"/b{DIARY.path} waits for the lease of replicated-diary/ada" in str(error)
 
 
+@pytest.mark.thorough
 def test_a_stored_timer_comes_from_the_outbox_of_the_replica_that_handles_it() -> None:
     async def scenario(sim: Simulation) -> None:
         async with replicas("ab") as (a, _):

@@ -407,6 +407,7 @@ def test_timers_that_free_an_actor_for_the_next_message_are_bounded_too() -> Non
     )
 
 
+@pytest.mark.thorough
 def test_timers_in_a_row_that_end_are_exhausted() -> None:
     def scenario(sim: Simulation) -> None:
         ref = sim.spawn(Log, "log")

@@ -148,6 +148,7 @@ def test_a_failure_in_overtime_is_shrunk_and_replays_in_another_process() -> Non
     assert output.strip() == run.digest
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("backoff", [0, 0.1])
 def test_tasks_that_retry_in_lockstep_are_a_livelock(backoff: float) -> None:
     async def take_both(first: asyncio.Lock, second: asyncio.Lock) -> None:
@@ -207,6 +208,7 @@ def test_advance_returns_beside_a_poller() -> None:
     assert simulate(scenario, max_steps=1000).error is None
 
 
+@pytest.mark.thorough
 def test_a_sleep_ends_beside_a_program_that_never_waits() -> None:
     def scenario(sim: Simulation) -> None:
         flag = sim.spawn(Flag)
@@ -222,6 +224,7 @@ def test_a_sleep_ends_beside_a_program_that_never_waits() -> None:
     assert simulate(scenario, max_steps=2000).error is None
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("max_steps", [200, MAX_STEPS])
 def test_a_sleep_ends_beside_polling_threads_while_the_loop_is_blocked(max_steps: int) -> None:
     def scenario(_sim: Simulation) -> None:

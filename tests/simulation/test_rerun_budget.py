@@ -178,6 +178,7 @@ def test_long_runs_are_freed_during_a_search(monkeypatch: pytest.MonkeyPatch) ->
         assert worlds[0]() is None
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("seed", range(3))
 def test_three_reruns_remove_the_random_choices_around_one_slow_reply(seed: int) -> None:
     chance = random.Random(seed)

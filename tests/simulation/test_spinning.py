@@ -94,6 +94,7 @@ def test_a_handler_that_spins_sees_what_others_do(strategy: str) -> None:
     assert explore(scenario, 50, strategy=strategy).failure is None
 
 
+@pytest.mark.thorough
 def test_a_livelock_names_who_spins() -> None:
     async def spin() -> None:
         while True:

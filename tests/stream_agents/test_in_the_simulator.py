@@ -100,6 +100,7 @@ def test_the_typo_is_reported_and_not_the_assertion_that_it_breaks() -> None:
     assert isinstance(simulate(scenario).error, NameError)
 
 
+@pytest.mark.thorough
 def test_a_failure_names_the_error_that_an_agent_has_retried() -> None:
     async def scenario(sim: Simulation) -> None:
         await scenario_of(raising([OSError("no paper")]))(sim)
@@ -205,6 +206,7 @@ def receipts_by(name: str) -> Any:
     return scenario
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("kind", ["crash", "restart", "duplicate"])
 def test_the_second_receipt_of_the_guide_is_found_and_its_fix_passes(kind: str) -> None:
     permission: dict[str, Any] = {kind: ["mail"]}
@@ -216,11 +218,13 @@ def test_the_second_receipt_of_the_guide_is_found_and_its_fix_passes(kind: str) 
     assert explore(receipts_by("right"), faults=Faults(**permission), schedules=30).ok
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("faults", [Faults(crash=["other"]), Faults(drop=True)], ids=str)
 def test_other_faults_repeat_no_event(faults: Faults) -> None:
     assert explore(receipts_by("wrong"), faults=faults, schedules=30).ok
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("name", ["mail", "agents.mail"])
 def test_a_fault_takes_either_name_and_passes_except_and_spares_a_stopping_app(name: str) -> None:
     most_calls: list[int] = []
@@ -258,6 +262,7 @@ def test_a_fault_takes_either_name_and_passes_except_and_spares_a_stopping_app(n
     assert max(most_calls) == 3
 
 
+@pytest.mark.thorough
 def test_a_fault_can_repeat_on_window_close() -> None:
     async def scenario() -> None:
         closed: list[object] = []

@@ -113,6 +113,7 @@ def test_a_wrong_crontab_is_refused_at_once(expression: Any, timezone: Any, text
         App("bank").crontab(expression, timezone=timezone)
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("zone_of", [str, ZoneInfo, import_module("pytz").timezone])
 @pytest.mark.parametrize(
     ("start", "due"),

@@ -39,7 +39,7 @@ BUSY_SERVERS: Final = ("kafka", "temporal")
 LONG_GROUPS: Final = {*BUSY_SERVERS, "tests/hosts/test_ray.py"}
 """The groups of `_group_of` that take minutes."""
 
-QUICK_CASES: Final = 3
+QUICK_CASES: Final = 2
 """How many cases of a parametrized test `make test` runs, in each world and each interpreter."""
 
 CHECKLISTS: Final = (

@@ -100,6 +100,7 @@ def test_another_option_may_store_its_value_as_races(run: Run, pytester: pytest.
     run(*OURS, "--heats=3").assert_outcomes(passed=1)
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("option", ["--help", "-h"])
 def test_the_help_shows_our_races_unless_the_project_has_its_own(
     run: Run, pytester: pytest.Pytester, option: str

@@ -62,6 +62,7 @@ def nap() -> Do[None]:
     yield from free_sleep(1)
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("is_terminal", [True, False])
 def test_a_crash_sweep_shows_a_bar_only_on_a_terminal(
     capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch, *, is_terminal: bool

@@ -40,6 +40,7 @@ def test_that_does_not_hang(): ...
 """
 
 
+@pytest.mark.thorough
 def test_a_live_test_that_hangs_fails_with_the_places_where_it_waits(
     pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -66,18 +66,18 @@ CASES = """
 import pytest
 
 @pytest.mark.parametrize("{name}", "ab")
-@pytest.mark.parametrize("case", [pytest.param(0, marks=pytest.mark.process), 1, 2, 3, 4])
+@pytest.mark.parametrize("case", [pytest.param(0, marks=pytest.mark.process), 1, 2, 3])
 def test_it(case, {name}): ...
 """
 
 
 @pytest.mark.parametrize("name", ["world", "interpreter"])
-def test_three_unmarked_cases_stay_quick_in_each_world_and_interpreter(
+def test_two_unmarked_cases_stay_quick_in_each_world_and_interpreter(
     pytester: pytest.Pytester, name: str
 ) -> None:
     result = session(pytester, CASES.format(name=name), "-m", "thorough")
     result.assert_outcomes(passed=2)
-    result.stdout.fnmatch_lines(["*4-a* PASSED *", "*4-b* PASSED *"])
+    result.stdout.fnmatch_lines(["*3-a* PASSED *", "*3-b* PASSED *"])
 
 
 def test_each_checklist_exists(pytestconfig: pytest.Config) -> None:
@@ -86,7 +86,7 @@ def test_each_checklist_exists(pytestconfig: pytest.Config) -> None:
 
 def test_all_cases_of_the_api_stay_quick(pytester: pytest.Pytester) -> None:
     result = session(pytester, CASES.format(name="world"), "-m", "not thorough", folder="tests/api")
-    result.assert_outcomes(passed=10)
+    result.assert_outcomes(passed=8)
 
 
 def test_an_unmarked_test_gets_no_server_by_its_name(pytester: pytest.Pytester) -> None:

@@ -153,6 +153,7 @@ def test_a_client_cannot_name_another_kind_of_run(url: str) -> None:
     in_the_simulator(scenario, url)
 
 
+@pytest.mark.thorough
 def test_after_a_bug_and_its_repair_each_customer_has_paid_once(
     url: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -220,6 +221,7 @@ def sweep(
     )
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("url", ["sqlite"], indirect=True)
 def test_an_invoice_is_paid_once_wherever_the_process_dies(url: str) -> None:
     verdict = sweep(url, Card(), lambda gateway: collect(gateway, INVOICE), has_invoice=True)

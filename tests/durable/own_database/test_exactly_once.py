@@ -546,6 +546,7 @@ async def test_a_new_journal_finds_no_old_record_even_with_the_same_keys(
     assert await life(bank.transaction(add)(), path=tmp_path / "new.db") == 2
 
 
+@pytest.mark.thorough
 async def test_pruning_keeps_the_records_that_a_run_may_need(
     bank: Bank, journal: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -76,6 +76,7 @@ MISUSES: list[tuple[Callable[[Session], object], str]] = [
 ]
 
 
+@pytest.mark.thorough
 async def test_a_function_that_ends_its_transaction_commits_nothing(
     bank: Bank, journal: Path
 ) -> None:

@@ -82,6 +82,7 @@ def test_a_transaction_passes_the_sweep(shop: Bank) -> None:
     assert "only the first run" not in str(verdict)
 
 
+@pytest.mark.thorough
 @with_each_driver
 def test_the_same_sql_in_a_plain_call_fails_after_its_commit_and_replays(shop: Bank) -> None:
     async def plain() -> None:
@@ -96,6 +97,7 @@ def test_the_same_sql_in_a_plain_call_fails_after_its_commit_and_replays(shop: B
     assert replayed.deviations == failure.deviations
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("url", [POSTGRES[0], SQLITE[0]], indirect=True)
 @pytest.mark.parametrize("call", [free_call, free_thread])
 def test_a_blocking_step_dies_before_its_commit_and_the_check_may_block(
@@ -120,6 +122,7 @@ def test_a_blocking_step_dies_before_its_commit_and_the_check_may_block(
     assert "The process dies" in failure.html()
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("call", [free_call, free_thread])
 def test_no_finally_of_a_dead_process_writes_to_sqlite(
     tmp_path: Path, call: Callable[..., Program[Any]]
@@ -311,6 +314,7 @@ def test_a_client_that_dies_before_its_start_is_told_of_connection() -> None:
     assert "pass its session as connection=" in str(verdict)
 
 
+@pytest.mark.thorough
 def test_the_verdict_names_points_that_only_the_first_run_has_passed() -> None:
     cache: list[None] = []
 
@@ -451,6 +455,7 @@ def test_a_kill_ends_a_system_that_the_replica_has_made() -> None:
     assert seen == ["begins", "begins", "ends"]
 
 
+@pytest.mark.thorough
 def test_an_error_that_a_killed_replica_was_yet_to_await_is_no_failure() -> None:
     async def refuse() -> None:
         raise ConnectionError

@@ -239,6 +239,7 @@ def test_programs_sleep_only_if_they_may() -> None:
     look()
 
 
+@pytest.mark.thorough
 def test_what_is_found_is_simple() -> None:
     def does_something(value: AnyProgram) -> bool:
         return bool(observe(value, virtual).trace)
