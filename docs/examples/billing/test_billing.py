@@ -153,7 +153,6 @@ def test_a_client_cannot_name_another_kind_of_run(url: str) -> None:
     in_the_simulator(scenario, url)
 
 
-@pytest.mark.thorough
 def test_after_a_bug_and_its_repair_each_customer_has_paid_once(
     url: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
