@@ -7,7 +7,7 @@ import inspect
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
 from functools import wraps
-from typing import TYPE_CHECKING, Any, ParamSpec
+from typing import TYPE_CHECKING, Any, ParamSpec, cast
 from uuid import uuid4
 
 from waiting import until
@@ -244,4 +244,4 @@ def simulated(test: Callable[P, Awaitable[None]]) -> Callable[P, None]:
     parameters = inspect.signature(test).parameters.values()
     seeds = inspect.Parameter("order_seeds", inspect.Parameter.KEYWORD_ONLY)
     vars(run)["__signature__"] = inspect.Signature([*parameters, seeds])
-    return run
+    return cast("Callable[P, None]", run)  # only pytest passes `order_seeds`
