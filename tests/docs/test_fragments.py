@@ -63,7 +63,7 @@ QUOTATIONS: Final = [
 
 def blocks_that_tests_read() -> list[str]:
     found = []
-    for path in Path(__file__).parents[1].glob("*/test_fragments*.py"):
+    for path in Path(__file__).parents[1].rglob("test_fragments*.py"):
         for node in ast.walk(ast.parse(path.read_text(encoding="utf-8"))):
             match node:
                 case ast.Call(ast.Name("pair" | "fragment"), [ast.Constant() as page, start]):

@@ -226,7 +226,7 @@ def test_two_classes_of_one_name_are_never_confused() -> None:
     flow: Any = agent(F).flat_map(agent(other))
     assert to_dict(flow)["flow"] == [f"{F.__module__}:F", "elsewhere:F"]
     assert from_dict(to_dict(flow), names) == flow
-    with pytest.raises(BadFlow, match=r"'F' is ambiguous: write '\w+:F' or 'elsewhere:F'"):
+    with pytest.raises(BadFlow, match=r"'F' is ambiguous: write 'flow\.flows:F' or 'elsewhere:F'"):
         from_dict({"flow": "F"}, names)
     assert Registry({"x": Outer.F})._name_of(Outer.F) == "x"
 
@@ -301,9 +301,9 @@ def test_a_decorated_function_is_not_the_one_inside() -> None:
 
 def test_what_is_no_source_of_names_is_refused_with_the_way_out() -> None:
     wrong: Any = F
-    with pytest.raises(TypeError, match=r"got <class 'flows\.F'>; write Registry\(F=F\)"):
+    with pytest.raises(TypeError, match=r"got <class 'flow\.flows\.F'>; write Registry\(F=F\)"):
         Registry(wrong)
-    with pytest.raises(TypeError, match=r"got <class 'flows\.F'>; write Registry\(F=F\)"):
+    with pytest.raises(TypeError, match=r"got <class 'flow\.flows\.F'>; write Registry\(F=F\)"):
         from_dict({"flow": "F"}, wrong)
     text: Any = "flows"
     with pytest.raises(
