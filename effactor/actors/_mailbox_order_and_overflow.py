@@ -149,6 +149,9 @@ def _swapped(items: deque[Queued], one: Queued, other: Queued) -> deque[Queued]:
 class FifoInbox(Inbox):
     """An inbox that delivers its items in order of arrival.
 
+    For speed, the runtime uses `items` directly if an inbox has exactly this class. So any further
+    rule needs a subclass.
+
     Attributes:
         capacity: The maximum number of items; None for no limit.
         items: The waiting items.

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 from dataclasses import fields, replace
+from inspect import signature
 from typing import Any, Final
 
 import pytest
 
 from effactor import MemoryMailbox, ThreadedMailbox
 from effactor.actors import Mailbox
+from effactor.actors._mailbox_order_and_overflow import FifoInbox
 
 FILE: Final = "effactor/actors/_mailboxes.py"
 # A value for each option, other than its default.
@@ -66,3 +68,8 @@ def test_each_option_reaches_the_runtime_or_is_refused(
         return
     advice = f"`{type(mailbox).__name__}.open` in {FILE} ignores {option}"
     assert changed == mailbox or seen_by_runtime(changed) != seen_by_runtime(mailbox), advice
+
+
+def test_the_inbox_that_the_runtime_bypasses_has_no_further_option() -> None:
+    advice = "the live runtime skips `FifoInbox.put` and `take`, so put your option in a subclass"
+    assert list(signature(FifoInbox).parameters) == ["capacity", "overflow"], advice

@@ -21,7 +21,7 @@ import json
 from contextlib import suppress
 from functools import partial
 from hashlib import blake2b
-from typing import TYPE_CHECKING, Final, Literal, NamedTuple, TypeAlias, get_args
+from typing import TYPE_CHECKING, Final, Literal, NamedTuple, TypeAlias, assert_never, get_args
 
 from effactor._internal.quoting import quoted
 from effactor.programs._errors import RunStuck
@@ -105,7 +105,9 @@ def refusal_of(verb: Verb, stored: StoredState, *, with_reason: bool = True) -> 
         return _has_ended(stored.run, stored.state)
     if verb == "cancel":
         return stored.why_not_cancellable(with_reason=with_reason)
-    return ""
+    if verb == "terminate":
+        return ""
+    assert_never(verb)
 
 
 def _has_ended(run: str, state: str) -> str:
