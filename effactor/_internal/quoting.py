@@ -266,7 +266,9 @@ def _has_settings(value: object) -> bool:
             issubclass(class_of(part), partial | MethodType) or _is_callable_object(part)
             for part in parts
         )
-    except Exception:  # a user's container may raise anything, and then we cannot rule them out
+    except KeyboardInterrupt:
+        raise
+    except BaseException:  # a user's container may raise anything; then we cannot rule them out
         return True
 
 

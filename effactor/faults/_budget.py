@@ -142,8 +142,8 @@ class Faults:
         if budget is not None:
             count("Faults", "budget", budget, 0, hint="; None means no limit")
         self.budget: int | None = budget
-        # For each allowed fault kind, `most` has the maximum number of faults, and `actors` has the
-        # allowed targets. None means no restriction.
+        # For each allowed fault kind, `_most` has the maximum number of faults, and `_actors` has
+        # the allowed targets. None means no restriction.
         self._most: dict[Kind, int | None] = {}
         self._actors: dict[Kind, frozenset[str] | None] = {}
         for kind in KINDS:

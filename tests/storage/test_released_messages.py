@@ -67,6 +67,8 @@ def test_the_records_of_kafka_are_read(stored: Any, *, has_new_fields: bool) -> 
         envelope, _key = records.read(record(name), opens=True)
         assert (envelope.correlation_id, envelope.reply_to) == ("c", reply_to)
         assert ITEMS._decode(envelope.value) == Item("tea")
+    ask, _key = records.read(record("ask"), opens=True)
+    assert ask.asked_group == "shop-till"
     assert records.read_dead_letter(record("dead letter")) == DEAD_LETTER
 
 

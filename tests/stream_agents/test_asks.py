@@ -382,7 +382,7 @@ def test_a_reply_that_cannot_be_sent_is_a_dead_letter(world: World, *, slow: boo
             with pytest.raises(ValueError, match="topic: name must be"):
                 await till.send(value=Bill(1, 1), reply_to="no topic")
             for a in (1, -1, 0):  # as others may do
-                envelope = TopicEnvelope(Bill(a, 1), reply_to="no topic", asked_group=till.group)
+                envelope = TopicEnvelope(Bill(a, 1), reply_to="no topic")
                 await app._connected().actor_system.publish(till.topic.parts[0], envelope)
             result = await till.ask(Bill(1, 1))
             await asyncio.sleep(2)
@@ -392,6 +392,8 @@ def test_a_reply_that_cannot_be_sent_is_a_dead_letter(world: World, *, slow: boo
 
     result, dead_letters = world.run(body)
     assert result == 2
+    [failed_event] = [each for each in dead_letters if "message=Bill(food=-1, tip=1)" in each]
+    dead_letters.remove(failed_event)
     assert len(dead_letters) == 3
     for dead_letter, reply in zip(
         dead_letters, ("value=2", "ValueError(-1)", "sent no reply"), strict=True

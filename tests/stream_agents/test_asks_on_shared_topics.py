@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import asyncio
+import sys
 from collections.abc import AsyncIterator
+from types import SimpleNamespace
 
 import pytest
 from stream_agents import deployments
@@ -86,7 +88,7 @@ def test_only_the_asked_agent_sends_a_reply_to_a_third_agent(deploy: Deploy) -> 
 
 
 @pytest.mark.parametrize("deploy", [brokers()[0], brokers("kafka")[-1]], indirect=True)
-def test_a_failed_ask_is_a_dead_letter_only_if_another_system_has_sent_it(deploy: Deploy) -> None:
+def test_a_failed_ask_is_a_dead_letter_whoever_has_sent_it(deploy: Deploy) -> None:
     async def scenario(deployment: Deployment) -> None:
         app = deployment.app(reply_topics=[f"{deployment.id}-back"])
         amounts = app.topic(f"{app.id}-amounts", value_type=int, partitions=1)
@@ -98,7 +100,7 @@ def test_a_failed_ask_is_a_dead_letter_only_if_another_system_has_sent_it(deploy
 
         async def reasons() -> list[str]:
             dead_letters = await system.groups.broker.dead_letters(group=refuse.group)
-            return [dead_letter.reason.partition("failed: ")[2] for dead_letter in dead_letters]
+            return [dead_letter.reason.partition("in an ask: ")[2] for dead_letter in dead_letters]
 
         await app.start()
         system = app._connected().system
@@ -106,7 +108,8 @@ def test_a_failed_ask_is_a_dead_letter_only_if_another_system_has_sent_it(deploy
             await refuse.ask(1)
         request = TopicEnvelope(2, "id", reply_to=f"{app.id}-back")
         await app._connected().actor_system.publish(amounts.parts[0], request)
-        await eventually(reasons, ["ValueError(2)"])
+        await eventually(reasons, ["ValueError(1)", "ValueError(2)"])
+        assert [each.message for each in app._connected().actor_system.dead_letters] == [1, 2]
 
     deploy(scenario)
 
@@ -124,3 +127,18 @@ async def test_a_timeout_names_the_consumer_group_that_should_have_replied() -> 
         with pytest.raises(AskTimeout, match="consumer group 'shop-slow'"):
             await slow.ask(1, timeout=0.01)
         may_continue.set()
+
+
+def test_an_agent_of_a_script_has_the_name_under_which_a_client_imports_it(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    async def add(stream: StreamT[int]) -> None: ...
+
+    def name_in(file: str) -> str:
+        monkeypatch.setitem(sys.modules, "__main__", SimpleNamespace(__file__=file))
+        return App("shop").agent()(add).name
+
+    add.__module__ = "__main__"
+    add.__qualname__ = "add"
+    assert name_in("/app/sums.py") == "sums.add"
+    assert name_in("<stdin>") == "shop.add"

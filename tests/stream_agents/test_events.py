@@ -111,7 +111,7 @@ def test_an_event_that_fails_before_it_is_sent_on_is_like_any_other(
                 [dead_letter.message for dead_letter in app._connected().actor_system.dead_letters],
             )
 
-    assert world.run(body) == ([3, *[0] * 5, 2, 0, 6], [4, 6, 2], [0])
+    assert world.run(body) == ([3, *[0] * 5, 2, 0, 6], [4, 6, 2], [0, 0])
 
 
 def test_an_agent_outlives_what_it_awaits(world: World) -> None:

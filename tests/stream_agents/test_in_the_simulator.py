@@ -162,6 +162,30 @@ def test_an_error_fails_the_test_if_its_ask_has_timed_out() -> None:
     assert isinstance(simulate(scenario).error, KeyError)
 
 
+@pytest.mark.parametrize("is_asked", [True, False])
+def test_the_error_of_a_clients_event_fails_the_test_unless_it_has_asked(is_asked: bool) -> None:
+    async def refuse(orders: StreamT[Order]) -> None:
+        async for _ in orders:
+            raise KeyError
+
+    async def scenario() -> None:
+        broker = MemoryBroker()
+        worker = App("shop", broker=broker, reply_topics=["results"])
+        worker.agent(name="refuse")(refuse)
+        client = App("shop", broker=broker)
+        agent = client.agent(name="refuse")(refuse)
+        async with worker:
+            if is_asked:
+                with pytest.raises(KeyError):
+                    await agent.ask(Order("ann"))
+            else:
+                await agent.send(value=Order("ann"), reply_to="results")
+            await asyncio.sleep(10)
+            await client.stop()
+
+    assert repr(simulate(scenario).error) == ("None" if is_asked else "KeyError()")
+
+
 async def close_a_window(on_window_close: Any) -> None:
     app = App("shop")
     sales = app.Table("sales", default=int, on_window_close=on_window_close, windows=tumbling(1))

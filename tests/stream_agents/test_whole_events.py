@@ -133,7 +133,7 @@ async def test_a_value_that_cannot_be_stored_takes_back_all_of_its_event(
         await asyncio.sleep(5)
         assert await counts.snapshot() == {"a": 1}
         assert heard == ["sent", "good"]
-        assert len(dead_letters(app)) == 1
+        assert dead_letters(app) == ["bad", "bad"]
 
 
 async def test_one_bad_event_of_a_list_costs_only_itself(world: World) -> None:

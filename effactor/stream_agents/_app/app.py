@@ -24,6 +24,7 @@ from effactor._internal.arguments import (
     in_seconds,
     seconds,
 )
+from effactor._internal.module_names import importable_module
 from effactor._internal.quoting import quoted
 from effactor._internal.typevars import R, V
 from effactor.actors._errors import ActorStopped
@@ -307,7 +308,7 @@ class App:
         Args:
             topic: The topic to read; None for a topic of its own, `APP-NAME.events`. With
                 `StreamT[Order]`, its `value_type` is the model `Order`.
-            name: Name of the agent; None for the qualified name of the function.
+            name: Name of the agent; None for the module and the qualified name of the function.
             concurrency: Number of events that it handles at the same time in each process, out of
                 order, except those of one key. With more than one, the agent cannot own tables,
                 or use `group_by` and `through`.
@@ -442,8 +443,11 @@ class App:
         return define
 
     def _name_of(self, function: Any) -> str:
-        """Return the qualified name of a function, with the app's id in place of `__main__`."""
-        module = self.id if function.__module__ == "__main__" else function.__module__
+        """Return a name for a function that is the same in a script and where that is imported."""
+        module = importable_module(function.__module__)
+        if module == "__main__" or re.search(r"[^\w.-]", module):
+            # No other process can import a notebook, `<stdin>` or `my script.py`.
+            module = self.id
         return f"{module}.{function.__qualname__}".replace("<locals>.", "")
 
     # ------------------------------------------------------------ starting and stopping the app

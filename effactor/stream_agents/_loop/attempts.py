@@ -4,10 +4,10 @@ What happens after a failure depends on how many unhandled events the function h
 
 - Several: we cannot know which event is bad. They are redelivered immediately, one by one, and the
   failure does not count as an attempt.
-- One: if its sender awaits a reply, the sender gets the error. Otherwise the event is retried after
-  a pause, until it becomes a dead letter. Meanwhile the function handles the events of other
-  partitions. If `on_window_close` has failed, that window is dead-lettered instead, and the event
-  is redelivered.
+- One: if its sender awaits a reply, the sender gets the error, and the event is a dead letter at
+  once. Otherwise the event is retried after a pause, until it becomes a dead letter. Meanwhile the
+  function handles the events of other partitions. If `on_window_close` has failed, that window is
+  dead-lettered instead, and the event is redelivered.
 - None: the function cannot start, perhaps because its database is down. It is retried forever. Only
   broker errors use up the attempts, because a group member that the broker has ended never
   recovers. `OutOfOrder` and `JoinRefused` end the agent immediately. So does `Refused`, even during
@@ -33,7 +33,6 @@ from effactor.stream_agents._loop.failures import EntryFailed, StaleStore, Wrong
 from effactor.stream_agents._records.batches import MemberPartition, Position
 from effactor.stream_agents._records.handling import CURRENT_ATTEMPT
 from effactor.stream_agents._records.serdes import RegistryUnavailable
-from effactor.topics._codecs import TopicEnvelope
 from effactor_interpreters.fibers.context_variables import leave_values
 
 if TYPE_CHECKING:
@@ -197,8 +196,8 @@ class Attempts:
     async def _on_failure(self, error: Exception, loop: AgentLoop) -> None:
         """Handle a failure of the agent's function.
 
-        Senders that await a reply get the error. Other unhandled events are retried or
-        dead-lettered.
+        Senders that await a reply get the error, and their events become dead letters at once.
+        Other events are retried first.
         """
         consumer = self._consumer()
         if loop.is_idle:
@@ -206,7 +205,7 @@ class Attempts:
             consumer.rewind()
         events = consumer.unhandled()
         asks = list(consumer.asks.waiting.values())
-        is_unheard = any(self._here.replies.has_ended(ask) for ask in asks)
+        is_unheard = not all(self._here.replies.may_be_awaited(ask) for ask in asks)
         if isinstance(error, StaleStore) or (
             events and not consumer.has_tables_for(events[0].batch)
         ):
@@ -226,30 +225,15 @@ class Attempts:
             consumer.fail(error)
             await self._on_start_failure(consumer, error)
         elif not isinstance(error, EntryFailed) and consumer.fail(error):
-            self._on_failed_asks(consumer, asks, error, is_unheard=is_unheard)
+            # The sender gets the error at once, so we do not retry. But we cannot know whether it
+            # still waits, or has taken the reply of an earlier attempt. So we keep the event.
+            if is_unheard:
+                self._report(error, is_dead_letter=True)
+            consumer.dead_letter(
+                self._name, lambda event: f"{event} failed in an ask: {quoted(error)}"
+            )
         else:
             self._on_event_failure(consumer, events[0], error)
-
-    def _on_failed_asks(
-        self,
-        consumer: EventConsumer,
-        asks: list[TopicEnvelope],
-        error: Exception,
-        *,
-        is_unheard: bool,
-    ) -> None:
-        """Finish the events whose senders have been sent *error*. They are not retried."""
-        if not all(ask.asked_group for ask in asks):
-            # Another system has asked. It may not understand our error, or may have taken the reply
-            # of another agent, so we keep the event.
-            self._report(error, is_dead_letter=True)
-            consumer.dead_letter(self._name, lambda event: f"ask {event} failed: {quoted(error)}")
-            return
-        consumer.commit()
-        if is_unheard:
-            text = "%s: an event failed after its ask had ended, and is not tried again: %s"
-            consumer.system.log.warning(text, self._name, quoted(error), exc_info=error)
-            self._report(error, is_dead_letter=True)
 
     def _report(self, error: Exception, *, is_dead_letter: bool = False) -> None:
         """Tell the simulator, if there is one, of an error that no sender receives."""
@@ -279,22 +263,23 @@ class Attempts:
 
     async def _on_start_failure(self, consumer: EventConsumer, error: Exception) -> None:
         """Handle a failure that no event caused: wait before the next call, or re-raise *error*."""
+        if isinstance(error, OutOfOrder | JoinRefused):
+            raise error  # each further call would be refused too
         starts = self._failed_starts
         if starts is None or starts.handled != consumer.handled:
             starts = _FailedStarts(consumer.handled, consumer.attempts(), _FIRST_PAUSE)
         self._failed_starts = starts._replace(pause=min(2 * starts.pause, _LONGEST_PAUSE))
         longest = consumer.topic.app._connected().longest_pause
-        is_final = isinstance(error, OutOfOrder | JoinRefused)
         # Only `App.test_context` sets a finite `longest_pause`, so this detects a test. In a test
         # we limit the number of restarts, because the test would otherwise never end.
         is_test = longest != inf
         seconds: float | None = starts.pause
-        if is_final or is_test or error is consumer.broker_error:
+        if is_test or error is consumer.broker_error:
             seconds = starts.attempts.failed(self._name, "its function", error)
         else:
             text = "%s: its function failed, and is called again in %g s: %s"
             consumer.system.log.warning(text, self._name, seconds, quoted(error), exc_info=error)
-        if seconds is None or is_final:
+        if seconds is None:
             raise error
         self._report(error)
         await consumer.member.pause(min(seconds, longest), consumer.rewind)

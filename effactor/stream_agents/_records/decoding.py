@@ -35,7 +35,7 @@ class EventDecoder:
     """Decodes the events of an `AppTopic`.
 
     Args:
-        deserialize: The topic's `deserialized` method if the topic has a `Serde`, otherwise None.
+        deserialize: The topic's `_deserialized` method if the topic has a `Serde`, otherwise None.
         system: The app's actor system.
         asks: Records the events whose senders await a reply. None if this reader never replies.
         warns_of_quotes: Whether to warn of the first text that looks like a string in JSON.

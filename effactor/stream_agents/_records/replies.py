@@ -32,7 +32,7 @@ from effactor._internal.quoting import error_text, quoted
 from effactor.actors._errors import ActorStopped, AskTimeout
 from effactor.topics._codecs import ENVELOPE_NAME, Codec, Encoded, TopicEnvelope
 from effactor.topics._errors import Undecodable, Unencodable
-from effactor.topics._topic import Key, Topic
+from effactor.topics._topic import Key, Topic, is_reply_topic
 from effactor_interpreters.runtime.interface.losses import Loss
 
 if TYPE_CHECKING:
@@ -196,10 +196,12 @@ class ReplyTopics:
             # late, after the caller's next event with the same key.
             ask.reply.add_done_callback(lambda _: sending.cancel())
 
-    def has_ended(self, request: TopicEnvelope) -> bool:
-        """Return whether this process has sent *request*, and no longer waits for its reply."""
+    def may_be_awaited(self, request: TopicEnvelope) -> bool:
+        """Return whether an ask waits for the reply here, or another process has asked."""
         ask = self._waiting.get(request.correlation_id)
-        return request.reply_to == self._own_topic and (ask is None or ask.reply.done())
+        if ask is not None:
+            return not ask.reply.done()
+        return request.reply_to != self._own_topic and is_reply_topic(request.reply_to)
 
     def send(self, name: str, reply: TopicEnvelope, codec: Codec) -> Task[None] | None:
         """Send *reply* to the topic *name*, using *codec* for the envelope and its value.

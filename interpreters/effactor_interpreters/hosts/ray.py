@@ -1,6 +1,6 @@
 """Runs actors on a Ray cluster. Each host process is one async Ray actor.
 
-Only a private function of `atexit` runs the exit hooks. `RayHosts.start` checks it.
+Only a private function of `atexit` runs the exit hooks. `RayHosts._start` checks it.
 
 Design:
 

@@ -107,9 +107,9 @@ class Bank:
         ]
 
     def dead_lettered(self) -> set[str]:
-        """List the events of which agents made dead letters."""
+        """List the events of which agents made dead letters. `failed` has those of asks."""
         reasons = " ".join(each.reason for each in self.dead_letters())
-        return set(re.findall(r"deals/\d+/\d+", reasons))
+        return set(re.findall(r"deals/\d+/\d+\b(?! failed in an ask)", reasons))
 
     def number_of(self, event: str) -> int:
         """Return the number of the deal that an event brings."""

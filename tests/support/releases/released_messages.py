@@ -55,7 +55,9 @@ def _as_texts(fields: Iterable[tuple[str, bytes | None]]) -> dict[str, str]:
 
 
 def _kafka_samples() -> dict[str, object]:
-    ask = TopicEnvelope(Item("tea"), correlation_id="c", reply_to="replies")
+    ask = TopicEnvelope(
+        Item("tea"), correlation_id="c", reply_to="replies", asked_group="shop-till"
+    )
     written = {
         "message": records.write(ITEMS, Item("tea"), 7, None),
         "ask": records.write(ITEMS, ask, "k", None),
