@@ -598,11 +598,6 @@ def _restore(path: str, incarnation: int | None) -> ActorRef[Any]:
     return ActorRef(path, incarnation, _unbound(path, incarnation))
 
 
-def binding_of(ref: ActorRef[Any]) -> Binding:
-    """Return the runtime object to which *ref* delegates its methods."""
-    return ref._binding
-
-
 def clear_cached_methods(ref: ActorRef[Any]) -> None:
     """Clear the `ask`, `tell` and `tell_nowait` methods that *ref* has cached.
 

@@ -12,7 +12,7 @@ from sqlalchemy.orm import Session, sessionmaker
 from effactor._internal.arguments import Duration, check_type, in_seconds
 from effactor.sqlalchemy._tables import engine_of, record_table
 from effactor.sqlalchemy._transaction import check_sessions
-from effactor_interpreters.durable.interpreter import Durable, engine_in
+from effactor_interpreters.durable.interpreter import Durable
 from effactor_interpreters.durable.records.steps import JournalName
 from effactor_interpreters.durable.transactions.pruning import prune_records
 from effactor_interpreters.durable.transactions.records import Records
@@ -49,7 +49,7 @@ async def prune_transactions(
         result: A = await sessions().run_sync(_commit, journal, action)
         return result
 
-    return await prune_records(engine_in(durable), commit, seconds)
+    return await prune_records(durable._engine, commit, seconds)
 
 
 def _commit(session: Session, journal: JournalName, action: Callable[[Records], A]) -> A:

@@ -35,7 +35,6 @@ from effactor import (
     virtual,
 )
 from effactor.actors import Full, Inbox, Queued, schedule_once, stash, unstash_all
-from effactor.actors._ref import binding_of
 from effactor.errors import ActorStopped, AskTimeout, Deadlock, MailboxFull, MessageDropped
 from effactor.events import DeadLettered
 
@@ -330,7 +329,7 @@ async def test_senders_that_give_up_again_and_again_do_not_pile_up(system: Actor
     for _ in range(300):
         with pytest.raises(TimeoutError):
             await asyncio.wait_for(ref.tell(Job("never")), 0.01)
-    cell: Any = binding_of(ref)
+    cell: Any = ref._binding
     assert len(cell.mailbox.blocked) <= 128
     await ref.stop("now")
     assert kinds(await results(first, patient)) == [ActorStopped, ActorStopped]
@@ -1084,7 +1083,7 @@ def test_a_thread_that_outlives_the_loop_gets_no_error() -> None:
     thread.start()
     thread.join(60)
     kept[0].tell_nowait(Job(2))
-    cell: Any = binding_of(kept[0])
+    cell: Any = kept[0]._binding
     assert [dead_letter.message for dead_letter in cell.system.dead_letters] == [Job(1), Job(2)]
 
 

@@ -16,7 +16,6 @@ import pytest
 from effactor.errors import Deadlock, EscapedEffect
 from effactor.interpreters import Simulation, explore, replay, simulate
 from effactor_interpreters.simulation.sandbox.threads import handover
-from effactor_interpreters.simulation.scenario.simulation import call_in_thread
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -129,8 +128,8 @@ def test_a_plain_test_sees_the_context_variables_that_its_fixtures_have_set() ->
     app = ContextVar("app", default="none")
 
     def scenario(sim: Simulation) -> str:
-        call_in_thread(sim, lambda: app.set("shop"))
-        return call_in_thread(sim, app.get)
+        sim._call_in_thread(lambda: app.set("shop"))
+        return sim._call_in_thread(app.get)
 
     assert simulate(scenario).value == "shop"
 

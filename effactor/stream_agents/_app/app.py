@@ -41,7 +41,7 @@ from effactor.stream_agents._records.serdes import Serde
 from effactor.stream_agents._records.topics import AppTopic
 from effactor.stream_agents._tables.app_tables import AppTables
 from effactor.stream_agents._tables.stores import TableDefinition
-from effactor.stream_agents._tables.table import BaseTable, definition_of
+from effactor.stream_agents._tables.table import BaseTable
 from effactor.stream_agents._tables.table import (
     Table as PlainTable,  # inside `App`, the name `Table` refers to the method
 )
@@ -367,7 +367,7 @@ class App:
             check_type(
                 "app.agent", "each of tables", table, BaseTable, "a result of app.Table(...)"
             )
-            definition = definition_of(table)
+            definition = table._table
             if self._tables.definitions.get(definition.name) is not definition:
                 raise ValueError(
                     f"app.agent: tables must belong to {self!r}, but {table!r} does not"

@@ -19,7 +19,7 @@ from functools import partial
 from types import CodeType, FunctionType, MemberDescriptorType, MethodType
 from typing import TYPE_CHECKING, Any, Final, final
 
-from effactor.stream_agents._tables.table import BaseTable, definition_of
+from effactor.stream_agents._tables.table import BaseTable
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
@@ -107,7 +107,7 @@ class _Search:
             return
         self._seen[id(target), id(bound)] = value
         if issubclass(cls, BaseTable):
-            table = definition_of(value)
+            table = value._table
             self.referenced.add(table)
             self._pending.append(table.on_close)
         elif type(target) is FunctionType:

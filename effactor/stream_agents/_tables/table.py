@@ -123,10 +123,6 @@ class BaseTable:
         return f"<{type(self).__name__} {self._table.name}>"
 
 
-def definition_of(table: BaseTable) -> TableDefinition:
-    return table._table
-
-
 def _replica_draft(store: TableStore, changes: Changes | None) -> Draft:
     return Draft(store) if changes is None else changes.replica_draft(store)
 

@@ -14,7 +14,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from effactor.actors._ref import ActorRef, Unbound, UnboundVirtual, binding_of
+from effactor.actors._ref import ActorRef, Unbound, UnboundVirtual
 
 
 class _Actor(Unbound):
@@ -80,7 +80,7 @@ class StoppedActors:
         return not self.is_stopped(ref)
 
     def _of(self, ref: ActorRef[Any]) -> _Actor:
-        binding = binding_of(ref)
+        binding = ref._binding
         if isinstance(binding, _Actor) and binding in self._bindings:
             return binding
         if ref.incarnation is None:
@@ -96,4 +96,4 @@ class StoppedActors:
 
 def _outlives_stops(ref: ActorRef[Any]) -> bool:
     """Return whether *ref* still works after a stop, as virtual actors' refs and addresses do."""
-    return ref.incarnation is None and isinstance(binding_of(ActorRef.at(ref.path)), UnboundVirtual)
+    return ref.incarnation is None and isinstance(ActorRef.at(ref.path)._binding, UnboundVirtual)

@@ -30,8 +30,6 @@ from effactor_interpreters.durable.engine import ProgressEntry, RunStatus
 from effactor_interpreters.durable.interpreter import (
     Durable,
     check_progress_position,
-    engine_in,
-    next_progress,
 )
 from effactor_interpreters.durable.pages.history import RunHistory
 from effactor_interpreters.durable.records.events import State
@@ -98,7 +96,7 @@ class _Session:
     async def _disconnect_if_idle(self) -> None:
         if self._calls:
             return
-        engine = engine_in(self._durable)
+        engine = self._durable._engine
         if self._has_ended:
             await self._system.shutdown()
         elif not self.target.stays_connected and isinstance(engine, SqlEngine):
@@ -308,7 +306,7 @@ class DurableClient:
         self, run: str, after: int, limit: float | None
     ) -> Generator[ProgressEntry]:
         def read(durable: Durable) -> Awaitable[list[ProgressEntry]]:
-            reading = next_progress(durable, run, after)
+            reading = durable._next_progress(run, after)
             return _within(reading, limit, f"the run {quoted(run)} has written no entry")
 
         while entries := self._call_about("read_progress", run, read):

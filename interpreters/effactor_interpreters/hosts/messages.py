@@ -15,7 +15,7 @@ from typing_extensions import override
 
 from effactor.actors._envelope import CancellationToken, SendOptions
 from effactor.actors._errors import AskLost
-from effactor.actors._ref import ActorRef, binding_of
+from effactor.actors._ref import ActorRef
 from effactor.programs._step_keys import SubtaskId
 from effactor_interpreters.fibers.spans import Tracer
 from effactor_interpreters.hosts.calls import CallCancellation, CallLink, PendingCall
@@ -265,7 +265,7 @@ class MessageLink(CallLink):
         If the sender was handling a remote call from this process, *cause* is that call's number.
         If *ref* is a pool, we return the cell of the worker that was handling the call.
         """
-        binding = None if ref is None else binding_of(ref)
+        binding = None if ref is None else ref._binding
         sender = binding if isinstance(binding, Cell) else None
         call = self.calls.get(cause)
         handled = None if call is None else call.envelope

@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from effactor._internal.arguments import import_optional
 from effactor._internal.quoting import quoted
-from effactor.actors._ref import ActorRef, Unbound, binding_of
+from effactor.actors._ref import ActorRef, Unbound
 from effactor.actors._virtual import Address
 from effactor_interpreters.hosts.copied_errors import CopiedError, copy_error, rebuild_error
 from effactor_interpreters.runtime.asking.streamed_reply import END
@@ -132,7 +132,7 @@ class _Pickler(_CLOUDPICKLE.Pickler):  # type: ignore[misc, name-defined]  # clo
 
 
 def _reduced_ref(copier: Copier, ref: ActorRef[Any]) -> object:
-    binding = binding_of(ref)
+    binding = ref._binding
     system = copier.link.system
     if type(binding) is Address:
         return ActorRef, (ref.path, None, binding)

@@ -29,11 +29,6 @@ from effactor._internal.private_names import PYTHON, PrivateNames, Used
 from effactor.programs._call import is_async_def
 from effactor_interpreters.simulation.events.events import SCENARIO
 from effactor_interpreters.simulation.sandbox.loop import declare_test
-from effactor_interpreters.simulation.scenario.simulation import (
-    call_in_thread,
-    end_before_teardown,
-    systems_so_far,
-)
 from effactor_interpreters.storage.django_databases import django_test_servers
 from effactor_interpreters.testing.pytest_internals import (
     TestCaseFunction,
@@ -272,7 +267,7 @@ def fixtures(item: Internals, sim: Simulation, call: _Caller) -> Generator[None]
             call(partial(TestCaseFunction.setup, item))
         else:
             call(partial(pytest.Function.setup, item))
-        of_fixtures = systems_so_far(sim)[1:]
+        of_fixtures = sim._world.participants.systems[1:]  # the first is `sim.system`
         yield
         _end_sim_fixture(item, sim, of_fixtures)
     except BaseException as error:
@@ -299,8 +294,8 @@ def _end_sim_fixture(item: Internals, sim: Simulation, of_fixtures: list[System]
     systems: list[System] = []
     if definition is not None:
         definition.finish(item._request)
-        systems = [system for system in systems_so_far(sim) if system not in of_fixtures]
-    end_before_teardown(sim, systems)
+        systems = [each for each in sim._world.participants.systems if each not in of_fixtures]
+    sim._end_before_teardown(systems)
 
 
 def _empty_tmp_path(item: Internals) -> None:
@@ -413,7 +408,7 @@ class WithFixtures:
 
     def __call__(self, sim: Simulation) -> Any:
         item: Internals = self._item
-        call = partial(call_in_thread, sim) if self._needs_thread else _call_here
+        call = sim._call_in_thread if self._needs_thread else _call_here
         with fixtures(item, sim, call):
             declare_test(item.obj)
             if isinstance(item, TestCaseFunction):
@@ -454,5 +449,5 @@ class Plain:
                 found = found()
         declare_test(found)
         if self._needs_thread:
-            return call_in_thread(sim, partial(found, **self._arguments))
+            return sim._call_in_thread(partial(found, **self._arguments))
         return found(**self._arguments, **({"sim": sim} if self._takes_sim else {}))

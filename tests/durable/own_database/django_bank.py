@@ -21,7 +21,6 @@ from typing_extensions import override
 
 from effactor.django import atomic
 from effactor.django._command import commit_records
-from effactor_interpreters.durable.interpreter import engine_in
 from effactor_interpreters.durable.transactions.pruning import prune_records
 
 if TYPE_CHECKING:
@@ -104,7 +103,7 @@ class DjangoBank(Bank):
 
     @override
     async def prune(self, durable: Durable, seconds: float) -> int:
-        return await prune_records(engine_in(durable), commit_records, seconds)
+        return await prune_records(durable._engine, commit_records, seconds)
 
     @override
     async def close(self) -> None:

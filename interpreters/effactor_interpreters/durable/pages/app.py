@@ -28,7 +28,6 @@ from starlette.routing import Route
 from effactor._internal.input_limits import is_too_long_as_key
 from effactor._internal.quoting import Redact, quoted, redact_with, redacted
 from effactor._internal.shown_errors import get_logger
-from effactor_interpreters.durable.interpreter import store_of
 from effactor_interpreters.durable.pages import actions, run_list, stored_actors
 from effactor_interpreters.durable.pages.actions import VERBS, ActionPreview, Verb
 from effactor_interpreters.durable.pages.causes import GROUPED_RUNS, CauseGroup, read_causes
@@ -244,7 +243,7 @@ class RunsApp:
         )
 
     async def _actors(self, request: Request) -> Response:
-        store = store_of(self._durable)
+        store = self._durable._store
         database = self._database if store is None else store.database
         kinds = await stored_actors.read_kinds(database)
         kind = request.query_params.get("name") or next(iter(kinds), "")

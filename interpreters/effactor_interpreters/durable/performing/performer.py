@@ -13,7 +13,7 @@ from effactor._internal.quoting import class_of, error_text
 from effactor._internal.shown_errors import get_logger
 from effactor.actors._ask_tell_stop import AskEphemeral
 from effactor.actors._errors import HandlerFailed, MailboxFull
-from effactor.actors._ref import Ask, Tell, binding_of
+from effactor.actors._ref import Ask, Tell
 from effactor.actors._virtual import ROOT, Address
 from effactor.programs._call import Call, free_call
 from effactor.programs._effects import Perform, effect_class
@@ -288,7 +288,7 @@ def _needs_no_registration(ref: ActorRef[Any]) -> bool:
 
     That is possible if *ref* carries the class, and the constructor needs no arguments.
     """
-    binding = binding_of(ref)
+    binding = ref._binding
     if not isinstance(binding, Address):
         return False
     try:

@@ -21,7 +21,7 @@ from typing_extensions import override
 from effactor._internal.quoting import quoted
 from effactor.actors._errors import ActorStopped
 from effactor.actors._mailbox_order_and_overflow import FifoInbox, Full
-from effactor.actors._ref import ActorRef, binding_of
+from effactor.actors._ref import ActorRef
 from effactor.actors._spawn_options import props
 from effactor.actors._virtual import ROOT, Address, VirtualId, checked_virtual_id, kind_of
 from effactor_interpreters.fibers.outcomes import FATAL
@@ -416,7 +416,7 @@ class Activations(Part):
         if not ref.path.startswith(ROOT):
             return None
         path = ref.path
-        bound = binding_of(ref)
+        bound = ref._binding
         if type(bound) is Address:
             return self.activation_for("virtual", bound.cls, VirtualId.at(path).id, {}).running()
         try:

@@ -9,7 +9,6 @@ from __future__ import annotations
 from collections import deque
 from typing import TYPE_CHECKING, Any, Final, cast
 
-from effactor.actors._ref import binding_of
 from effactor.actors._stash_and_become import Stash, UnstashAll
 from effactor_interpreters.runtime.state.envelope import (
     MessageEnvelope,
@@ -61,7 +60,7 @@ def _stash(_operation: object, fiber: Fiber) -> None:
             f"stash: the mailbox of {owner.full_path} is at a server, which delivers the next "
             "message only after this one; keep the message in the actor's state instead"
         )
-    if getattr(binding_of(front.ref), "is_elsewhere", False):
+    if getattr(front.ref._binding, "is_elsewhere", False):
         raise RuntimeError(
             f"stash: {owner.full_path} runs on a host, and its mailbox is at home; keep the "
             "message in the actor's state instead"

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, cast, final
 from typing_extensions import override
 
 from effactor.actors._errors import AskTimeout
-from effactor.actors._ref import ActorRef, HowToStop, Join, Stop, binding_of
+from effactor.actors._ref import ActorRef, HowToStop, Join, Stop
 from effactor.programs._operation import Operation
 from effactor.programs._program import Always, Ensure, FlatMap, Program, Pure
 from effactor.programs._structure import factory_name
@@ -118,9 +118,7 @@ class ChildStream(Iterated[Any]):
         await run_as_actor(self._parent, start)
         assert start.ref is not None  # otherwise the start would have raised
         ask = start.ask
-        items = binding_of(start.ref).ask_stream(
-            ask.message, ask.time_limit, self._ahead, ask.options
-        )
+        items = start.ref._binding.ask_stream(ask.message, ask.time_limit, self._ahead, ask.options)
         self._items = cast("ReplyStream", items)
         return self._items
 
@@ -154,4 +152,4 @@ class ChildStream(Iterated[Any]):
             return
         # Remember not to stop the child twice. A second stop request would interrupt its cleanup.
         self._is_abandoned = True
-        call_on_system_thread(self._parent.system, stop_cell, binding_of(child), "now")
+        call_on_system_thread(self._parent.system, stop_cell, child._binding, "now")

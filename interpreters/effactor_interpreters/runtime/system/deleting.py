@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from effactor._internal.arguments import check_type
 from effactor.actors._errors import ActorStopped, AskTimeout
-from effactor.actors._ref import ActorRef, binding_of
+from effactor.actors._ref import ActorRef
 from effactor.actors._virtual import Address, VirtualId
 from effactor_interpreters.runtime.actors.finding import known_cell
 from effactor_interpreters.runtime.actors.virtual_actors import activations_of
@@ -74,7 +74,7 @@ async def delete_state(system: System, ref: ActorRef[Any]) -> None:
 
 def _name_of(system: System, ref: ActorRef[Any]) -> StoredName:
     """Return the stored name of an actor without starting it, or raise if it is not persistent."""
-    bound = binding_of(ref)
+    bound = ref._binding
     cell = None if type(bound) is Address else known_cell(system, ref)
     cls = None
     if type(bound) is Address:

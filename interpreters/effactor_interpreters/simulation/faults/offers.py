@@ -6,7 +6,6 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Final, cast
 
 from effactor._internal.annotated_text import plain_text
-from effactor.actors._ref import binding_of
 from effactor.faults._budget import Faults
 from effactor.faults._fault import BOTH_WAYS, ONE_WAY, Kind
 from effactor_interpreters.fibers.synchronous import SECOND
@@ -211,5 +210,5 @@ def _roots(systems: Sequence[System]) -> list[str]:
     cells = [cell for system in systems for cell in system.cells.values()]
     # An actor on a remote host appears in two systems: the host's, and the one that spawned it. To
     # list it only once, keep the entry in the spawning system, which its ref points to.
-    at_home = [cell for cell in cells if binding_of(cell.ref) is cast("object", cell)]
+    at_home = [cell for cell in cells if cell.ref._binding is cast("object", cell)]
     return [cell.ref.path for cell in at_home if cell.parent is None]

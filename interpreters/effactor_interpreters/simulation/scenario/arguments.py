@@ -11,7 +11,6 @@ from effactor.programs._names import name_of
 from effactor.programs._program import Program
 from effactor_interpreters.simulation.choices.token import SEED_BITS
 from effactor_interpreters.simulation.sandbox.loop import declare_test
-from effactor_interpreters.simulation.scenario.simulation import call_in_thread
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -41,7 +40,7 @@ class _Called:
     def __call__(self, sim: Simulation) -> Any:
         declare_test(self.func)
         if not (self._names or inspect.iscoroutinefunction(self.func)):
-            return call_in_thread(sim, self.func)
+            return sim._call_in_thread(self.func)
         return self.func(**dict.fromkeys(self._names, sim))
 
 
