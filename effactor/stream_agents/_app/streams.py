@@ -335,13 +335,10 @@ class StreamT(_Refusing, Generic[V_co]):
         if topic.app is not self.topic.app:
             what = f"topic must be one of this app, got {topic!r} of the app {topic.app.id!r}"
             raise ValueError(f"through: {what}; define it with this app's app.topic(...)")
-        if not set(topic.topics).isdisjoint(self._topics_so_far()):
+        if not set(topic.topics).isdisjoint(self._consumer.topics_so_far()):
             what = f"topic must be one that the events have not come through, got {topic!r}"
             raise ValueError(f"through: {what}; they would go round for ever, so use another one")
         return self._through("through", topic, same_key)
-
-    def _topics_so_far(self) -> list[str]:
-        return [name for stage in self._consumer.stages() for name in stage.topic.topics]
 
     def _through(
         self, where: str, topic: stream_agents.AppTopic[Any], key: Callable[[Any], object]

@@ -189,6 +189,10 @@ class EventConsumer:
         """Return the chain of consumers that forward events to us, ending with `self`."""
         return [*(stage for before in self.previous for stage in before.stages()), self]
 
+    def topics_so_far(self) -> list[str]:
+        """Return the topics that events pass through to reach this consumer, including its own."""
+        return [name for stage in self.stages() for name in stage.topic.topics]
+
     def last_stage(self) -> EventConsumer:
         """Follow the chain of consumers to which we forward events, and return the last one."""
         return self if self.next is None else self.next.last_stage()

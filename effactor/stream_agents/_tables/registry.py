@@ -242,7 +242,7 @@ class TableRegistry:
         # Count only the workers that run a different version of the agent. If our version also
         # reads the topic `other` (only to forward its events), our own workers are in the count, so
         # subtract them.
-        if other in _topics_of(consumer):
+        if other in consumer.topics_so_far():
             ours = await self._broker.group(consumer.topic.name, consumer.group)
             other_workers -= 0 if ours is None else ours.members
         if other_workers > 0:
@@ -259,7 +259,7 @@ class TableRegistry:
         *filled* names the topics to check: those that an earlier `group_by` or `through` wrote to.
         """
         for name in filled:
-            if name not in _topics_of(consumer):
+            if name not in consumer.topics_so_far():
                 group = await self._broker.group(name, consumer.group)
                 if group is not None and any(group.behind):
                     return (
@@ -269,11 +269,6 @@ class TableRegistry:
                         f"{consumer.group!r} in that topic"
                     )
         return None
-
-
-def _topics_of(consumer: EventConsumer) -> list[str]:
-    """Return the topics that events pass through to reach *consumer*, including its own."""
-    return [name for stage in consumer.stages() for name in stage.topic.topics]
 
 
 def _partition_key(store: TableStore) -> str:

@@ -8,6 +8,8 @@ import inspect
 import os
 from contextlib import suppress
 from datetime import timedelta
+from pathlib import Path
+from tempfile import mkdtemp
 from typing import TYPE_CHECKING, Any, Final, Protocol, Self, TypeVar
 
 import pytest
@@ -212,3 +214,10 @@ def settings_of(item: pytest.Item) -> dict[str, Any]:
     options = {name: item.config.getoption(f"effactor_{name}") for name in _PARSERS}
     given = {name: value for name, value in options.items() if value is not None}
     return {"schedules": SCHEDULES} | ini_settings(item.config) | mark | given
+
+
+def folder_of_pages(config: pytest.Config) -> Path:
+    """Return the folder for the HTML pages of failures, and create it if necessary."""
+    # `config.cache` is missing if pytest's cache plugin is disabled.
+    cache: pytest.Cache | None = getattr(config, "cache", None)
+    return Path(mkdtemp(prefix="effactor-")) if cache is None else cache.mkdir("effactor")

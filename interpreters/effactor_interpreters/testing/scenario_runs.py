@@ -12,7 +12,6 @@ from contextlib import contextmanager, nullcontext, redirect_stderr, redirect_st
 from dataclasses import replace
 from inspect import signature
 from pathlib import Path
-from tempfile import mkdtemp
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Final, Literal, NoReturn
 from zlib import crc32
@@ -46,7 +45,7 @@ from effactor_interpreters.simulation.scenario.arguments import (
 )
 from effactor_interpreters.simulation.scenario.run import MAX_STEPS
 from effactor_interpreters.simulation.shrinking.shrink import same_finding
-from effactor_interpreters.testing.options import settings_of
+from effactor_interpreters.testing.options import folder_of_pages, settings_of
 from effactor_interpreters.testing.regressions import SavedToken, saved_tokens
 from effactor_interpreters.testing.scenarios import scenario_of
 from effactor_interpreters.testing.server_options import without_passwords
@@ -356,7 +355,7 @@ class ItemSearch:
 
     def _try_to_write_page(self, failure: SimulationFailure) -> None:
         try:
-            path = _folder_of_pages(self._item.config) / _name_of_page(self._item)
+            path = folder_of_pages(self._item.config) / _name_of_page(self._item)
             failure.html(path, redact=without_passwords)
         except Exception as error:
             # Only note this error, so that it does not hide the test's failure. It might come from
@@ -466,12 +465,6 @@ def _why_outdated(recording: Recording, settings: dict[str, Any]) -> str:
 def _is_finding(error: BaseException) -> bool:
     """Return whether the exception is a real failure, and not `pytest.skip` or `pytest.xfail`."""
     return not isinstance(error, pytest.skip.Exception | pytest.xfail.Exception)
-
-
-def _folder_of_pages(config: pytest.Config) -> Path:
-    # `config.cache` is missing if pytest's cache plugin is disabled.
-    cache: pytest.Cache | None = getattr(config, "cache", None)
-    return Path(mkdtemp(prefix="effactor-")) if cache is None else cache.mkdir("effactor")
 
 
 def _name_of_page(item: pytest.Function) -> str:

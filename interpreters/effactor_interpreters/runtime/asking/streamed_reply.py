@@ -11,7 +11,7 @@ from asyncio import CancelledError
 from collections import deque
 from functools import partial
 from sys import maxsize
-from typing import TYPE_CHECKING, Any, Final, Protocol, cast
+from typing import TYPE_CHECKING, Any, Final, cast
 from weakref import ref
 
 from typing_extensions import override
@@ -38,6 +38,7 @@ if TYPE_CHECKING:
     import asyncio
     from collections.abc import AsyncGenerator, Callable, Coroutine
 
+    from effactor_interpreters.runtime.state.envelope import ItemSink
     from effactor_interpreters.runtime.state.replies import Link, Reply
 
 
@@ -45,21 +46,7 @@ END: Final = Marker("END")
 """The reply value that marks the end of a generator handler's items."""
 
 
-class ItemOutlet(Protocol):
-    """Receives a handler's items: a `StreamedReply`, or its proxy in another process."""
-
-    generates: bool
-    closed: bool
-    credits: int
-
-    def push(self, item: object) -> None:
-        """Send an item without waiting, even if the consumer's buffer is full."""
-
-    async def room(self) -> None:
-        """Wait until another item may be sent."""
-
-
-async def produce(stream: ItemOutlet, generator: AsyncGenerator[object, None]) -> object:
+async def produce(stream: ItemSink, generator: AsyncGenerator[object, None]) -> object:
     """Send the items of a handler that is an async generator; return `END`.
 
     Raises:

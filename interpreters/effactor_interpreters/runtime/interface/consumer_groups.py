@@ -17,13 +17,7 @@ if TYPE_CHECKING:
     from effactor.topics._topic import Subscription, Topic
     from effactor_interpreters.runtime.interface.losses import Loss
     from effactor_interpreters.runtime.system.actor_system import ActorSystem
-
-
-class Reader(Protocol):
-    """Reads the messages of topics in a loop, without being an actor."""
-
-    def end(self) -> None:
-        """Stop reading, because no more messages will arrive."""
+    from effactor_interpreters.runtime.topics.subscriptions import MessageLoop
 
 
 class ConsumerMember(Protocol):
@@ -184,14 +178,14 @@ class ConsumerGroups:
         return Messages(source)
 
     @property
-    def readers(self) -> Collection[Reader]:
+    def readers(self) -> Collection[MessageLoop]:
         """The readers registered by `add_reader` or `ActorSystem.messages`, oldest first."""
         return self._subscriptions.loops.keys()
 
-    def add_reader(self, reader: Reader) -> None:
+    def add_reader(self, reader: MessageLoop) -> None:
         """Register *reader*, so that the system's shutdown ends it."""
         self._subscriptions.loops[reader] = None
 
-    def remove_reader(self, reader: Reader) -> None:
+    def remove_reader(self, reader: MessageLoop) -> None:
         """Forget a reader that has ended."""
         self._subscriptions.loops.pop(reader, None)

@@ -64,6 +64,7 @@ from effactor_interpreters.runtime.state.envelope import (
 from effactor_interpreters.runtime.state.replies import settle, when_settled
 from effactor_interpreters.runtime.state.system_messages import (
     PROBE,
+    BetweenMessages,
     StopRequest,
     SystemMessage,
     describe_stop_request,
@@ -888,7 +889,7 @@ def _watch_delivery(envelope: MessageEnvelope, delivery: Future[None]) -> None:
 
 def _waits_for_messages(item: object) -> bool:
     message, _reply = unpack_item(item)
-    return isinstance(message, SystemMessage) and message.waits_for_messages
+    return isinstance(message, BetweenMessages)
 
 
 def inbox_at_server(cell: Cell) -> Inbox | None:

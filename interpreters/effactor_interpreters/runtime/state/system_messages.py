@@ -24,16 +24,9 @@ if TYPE_CHECKING:
 
 
 class SystemMessage:
-    """A mailbox item for the runtime itself, and not for a handler.
-
-    Attributes:
-        waits_for_messages: Whether all earlier messages must be handled first, even if the mailbox
-            reorders messages.
-    """
+    """A mailbox item for the runtime itself, and not for a handler."""
 
     __slots__ = ()
-
-    waits_for_messages: bool = False
 
     @property
     def carries_message(self) -> bool:
@@ -160,8 +153,6 @@ class BetweenMessages(SystemMessage):
 
     It waits for all earlier messages, even if the mailbox reorders messages.
     """
-
-    waits_for_messages = True
 
     _name: str
     action: Callable[[Cell], Steps[Any]]

@@ -37,6 +37,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Generator
     from contextvars import Context
 
+    from effactor_interpreters.fibers.timer_handle import TimerHandle
     from effactor_interpreters.runtime.turns.time_slice import TimeSlice
 
 A = TypeVar("A")
@@ -101,13 +102,6 @@ class Pause:
         raise NotImplementedError
 
 
-class GraceTimer(Protocol):
-    """The timer that limits how long a cancelled handler may keep running."""
-
-    def cancel(self) -> object:
-        """Cancel the timer."""
-
-
 class Driver:
     """A reusable generator that calls handlers, together with the state of the current call."""
 
@@ -135,7 +129,9 @@ class Driver:
         # True if the handler has called `Task.cancelling()`, as `asyncio.timeout` does. We then
         # assume that its waits can time out, so they do not count as deadlocks.
         self.has_timeout: bool = False
-        self.grace: GraceTimer | None = None  # closes a cancelled handler that runs on for too long
+        self.grace: TimerHandle | None = (
+            None  # closes a cancelled handler that runs on for too long
+        )
         self.answer: object = None  # the result of a handler that finished without waiting
         # The message and reply object of an ask whose handler was called directly and then
         # suspended.

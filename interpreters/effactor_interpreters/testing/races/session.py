@@ -45,7 +45,7 @@ from typing import Any, Final, NoReturn, TypeAlias
 import pytest
 
 from effactor_interpreters.simulation.choices.servers import ServerUrl
-from effactor_interpreters.testing.options import ini_settings, races_urls
+from effactor_interpreters.testing.options import folder_of_pages, ini_settings, races_urls
 from effactor_interpreters.testing.races.capture import django_support
 from effactor_interpreters.testing.races.capture.child_process import (
     ChildFailed,
@@ -324,12 +324,10 @@ class RaceSession:
             config.getoption("effactor_schedules") or SCHEDULES,
             ini_settings(config).get("seed", 0) if seed is None else seed,
             self._folder,
-            ReportOptions(root, self._folder_of_pages, f"pytest {shlex.quote(test)} --races"),
+            ReportOptions(
+                root, partial(folder_of_pages, self._config), f"pytest {shlex.quote(test)} --races"
+            ),
         )
-
-    def _folder_of_pages(self) -> Path:
-        cache: pytest.Cache | None = getattr(self._config, "cache", None)
-        return Path(mkdtemp(prefix="effactor-")) if cache is None else cache.mkdir("effactor")
 
     # ------------------------------------------------------------ deciding when to race
 

@@ -11,6 +11,7 @@ from typing import Any, Final
 from effactor._internal.arguments import Duration, in_seconds, to_seconds
 from effactor._internal.quoting import quoted
 from effactor.programs._program import Program
+from effactor.programs._structure import is_program
 from effactor_interpreters.simulation.choices.conditions import Conditions
 from effactor_interpreters.simulation.choices.servers import real_servers
 from effactor_interpreters.simulation.exploration.explore import (
@@ -169,7 +170,7 @@ def _check_arguments(operations: Sequence[object], setup: object, observe: objec
     named = {f"the {name} operation": each for name, each in zip(NAMES, operations, strict=False)}
     hooks = {"setup": setup, "observe": observe}
     named |= {name: hook for name, hook in hooks.items() if hook is not None}
-    wrong = [name for name, each in named.items() if not (callable(each) or _is_program(each))]
+    wrong = [name for name, each in named.items() if not (callable(each) or is_program(each))]
     if wrong:
         got = quoted(named[wrong[0]])
         for each in filter(inspect.iscoroutine, named.values()):
@@ -183,7 +184,3 @@ def _check_arguments(operations: Sequence[object], setup: object, observe: objec
             f"{_WHERE}: expected 2 to {len(NAMES)} operations, got {len(operations)}; to race one "
             "with itself, pass it twice"
         )
-
-
-def _is_program(value: object) -> bool:
-    return isinstance(value, Program)

@@ -29,6 +29,7 @@ from typing import Final, NamedTuple
 from effactor_interpreters.simulation.internals.patches import Patches
 from effactor_interpreters.simulation.reports.observer import task_stack, thread_stack
 from effactor_interpreters.simulation.reports.statement_lines import is_decorator
+from effactor_interpreters.simulation.sandbox.body_frames import module_of
 from effactor_interpreters.simulation.servers.requests import RESUMED
 from effactor_interpreters.simulation.stepping.simulated_world import current_world
 from effactor_interpreters.testing.races.capture import django_support
@@ -288,18 +289,14 @@ def _counts(write: _SentStatement) -> bool:
     return _INCREMENT.search(shape_of(write.sql)) is not None
 
 
-def _module_of(frame: FrameType) -> str:
-    return str(frame.f_globals.get("__name__", ""))
-
-
 def _is_flush(frame: FrameType) -> bool:
     """Return whether this frame is ORM code that saves an object.
 
     The object may have been modified by any earlier code, not just by the caller.
     """
-    if django_support.saves_model(_module_of(frame), frame.f_code.co_name):
+    if django_support.saves_model(module_of(frame), frame.f_code.co_name):
         return True
-    is_session = _module_of(frame).startswith("sqlalchemy.")
+    is_session = module_of(frame).startswith("sqlalchemy.")
     return is_session and frame.f_code.co_name in {"flush", "commit", "__aexit__"}
 
 
@@ -307,7 +304,7 @@ def _middleware_in(stack: Sequence[FrameType], *, has_endpoint_begun: bool) -> s
     """Return the middleware that is running in *stack*, or "" if the endpoint is running."""
     callee: FrameType | None = None
     for frame in reversed(stack):
-        module = _module_of(frame)
+        module = module_of(frame)
         code = frame.f_code
         if module == "flask.app":
             # `Flask.__call__` calls `wsgi_app`, or the WSGI middleware that has replaced it.
@@ -320,7 +317,7 @@ def _middleware_in(stack: Sequence[FrameType], *, has_endpoint_begun: bool) -> s
         if module in _CALLING_MIDDLEWARE:
             return _name_of(callee)
         if code.co_varnames[: code.co_argcount][-3:] == _PARAMETERS_OF_ASGI:
-            is_routed = any(_module_of(each) in _CALLING_ENDPOINTS for each in stack)
+            is_routed = any(module_of(each) in _CALLING_ENDPOINTS for each in stack)
             return "" if is_routed else _name_of(frame)
         if not (is_decorator(code) or module.startswith(_ADAPTERS)):
             callee = frame
@@ -337,4 +334,4 @@ def _name_of(frame: FrameType | None) -> str:
     if frame.f_code.co_varnames[:1] == ("self",):
         cls = frame.f_locals["self"].__class__
         return f"middleware {cls.__module__}.{cls.__qualname__}".replace(".<locals>", "")
-    return f"middleware {_module_of(frame)}.{frame.f_code.co_qualname}".replace(".<locals>", "")
+    return f"middleware {module_of(frame)}.{frame.f_code.co_qualname}".replace(".<locals>", "")
