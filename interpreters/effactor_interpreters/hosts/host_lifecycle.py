@@ -14,7 +14,7 @@ from __future__ import annotations
 import asyncio
 from contextlib import suppress
 from contextvars import Context
-from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, Protocol, final
+from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, final
 
 from typing_extensions import override
 
@@ -35,6 +35,7 @@ if TYPE_CHECKING:
     from effactor.topics._metadata import MessageMetadata
     from effactor.topics._topic import Key, Topic
     from effactor_interpreters.hosts.calls import Answer
+    from effactor_interpreters.hosts.placed_actors import ActorProxy
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.hosts import Hosts, LinkPacket, RunningHost
     from effactor_interpreters.runtime.state.system import System
@@ -69,13 +70,6 @@ class HostPublication(NamedTuple):
     trace_headers: dict[str, str]
 
 
-class PlacedActor(Protocol):
-    """The local proxy for an actor that runs on the host."""
-
-    def fail(self, error: BaseException, *, is_lost: bool = False) -> None:
-        """Report a failure to the actor's supervisor. *is_lost* means that the host is gone."""
-
-
 @final
 class ToHost(MessageLink):
     """The connection to one host process, which also starts and stops that process."""
@@ -86,7 +80,7 @@ class ToHost(MessageLink):
     def __init__(self, system: System, hosts: Hosts) -> None:
         super().__init__(system)
         # The local proxies for the actors that run in this host, by actor path.
-        self.proxies: dict[str, PlacedActor] = {}
+        self.proxies: dict[str, ActorProxy] = {}
         self.host: RunningHost | None = None  # None until the host has started
         self.watchdog: Watchdog = Watchdog(system, hosts, self.kill)
         self.is_usable: bool = True  # False once the pipe has closed

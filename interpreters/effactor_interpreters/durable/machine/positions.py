@@ -13,7 +13,7 @@ from __future__ import annotations
 
 from functools import partial
 from hashlib import blake2b
-from typing import TYPE_CHECKING, Any, Final, Protocol, final
+from typing import TYPE_CHECKING, Any, Final, final
 
 from effactor._internal.quoting import class_of
 from effactor.programs._program import Block, FlatMap, Pure
@@ -31,8 +31,8 @@ if TYPE_CHECKING:
 
     from effactor.programs._program import Program
     from effactor_interpreters.durable.machine.python_cleanup import CleanupStep
+    from effactor_interpreters.durable.machine.requests import Requests
     from effactor_interpreters.durable.performing.run_steps import StartRun
-    from effactor_interpreters.durable.records.events import EntryKind, JournalEntry
     from effactor_interpreters.fibers.durable_branches import ErrorGuard
     from effactor_interpreters.fibers.timer_handle import TimerHandle
 
@@ -45,37 +45,6 @@ _LONGEST_PATH: Final = 60  # in characters; a longer branch path is replaced by 
 _PATH_DIGEST_BYTES: Final = 10
 
 
-class BranchOwner(Protocol):
-    """The interface through which a branch reports to its run."""
-
-    @property
-    def error_guard(self) -> ErrorGuard:
-        """The object that decides whether an error may propagate, or makes the run stuck."""
-        ...
-
-    def begin_branches(
-        self, branch: NumberedBranch, kind: EntryKind, name: str, concurrency: int | None
-    ) -> JournalEntry:
-        """Record the start of a group or a fork in the journal, and return the entry."""
-        ...
-
-    def answer_at_once(self, branch: NumberedBranch, operation: object) -> object:
-        """Perform an operation that needs no event. For any other, return `SUSPENDED`."""
-
-    def check_start(self, branch: NumberedBranch, start: StartRun) -> None:
-        """Raise if the engine would refuse *start* as the next step of *branch*."""
-
-    def begin_timeout(
-        self, branch: NumberedBranch, seconds: float, expire: Callable[[], None]
-    ) -> TimerHandle: ...
-
-    def on_retry(self, program: Program[Any, Any, Any], attempt: int) -> None:
-        """Called when a `retry` starts its second or a later attempt."""
-
-    def on_never_started(self, program: Program[Any, Any, Any]) -> None:
-        """Called when a fork is interrupted before it has started to run."""
-
-
 @final
 class NumberedBranch:
     """Hands out the positions within one concurrent branch of a run."""
@@ -83,7 +52,7 @@ class NumberedBranch:
     __slots__ = ("_marks", "_number", "_owner", "_path", "_program")
 
     def __init__(
-        self, owner: BranchOwner, path: str = "", program: Program[Any, Any, Any] | None = None
+        self, owner: Requests, path: str = "", program: Program[Any, Any, Any] | None = None
     ) -> None:
         self._owner = owner
         self._path = path

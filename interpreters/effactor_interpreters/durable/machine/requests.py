@@ -22,7 +22,7 @@ from contextlib import suppress
 from datetime import UTC, datetime
 from functools import partial
 from itertools import chain, islice
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol, cast, final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast, final
 from uuid import UUID
 
 from effactor import programs as operations
@@ -82,6 +82,7 @@ if TYPE_CHECKING:
     from effactor.programs._program import Program
     from effactor_interpreters.durable.machine.journal_comparison import ReactionRecorder
     from effactor_interpreters.durable.machine.positions import NumberedBranch
+    from effactor_interpreters.durable.machine.state_machine import Machine
     from effactor_interpreters.durable.performing.run_steps import StartRun
     from effactor_interpreters.durable.performing.traces import RunTrace
     from effactor_interpreters.durable.records.events import EntryKind
@@ -123,49 +124,6 @@ class _OpenRequest(NamedTuple):
     arguments: object = None
 
 
-class RequestOwner(Protocol):
-    """The part of the run's `Machine` that `Requests` uses."""
-
-    @property
-    def run(self) -> str:
-        """The id of the run."""
-        ...
-
-    @property
-    def full_path(self) -> str:
-        """The name under which the run appears in the output of `free_log`."""
-        ...
-
-    @property
-    def event(self) -> JournalEvent:
-        """The journal event that the program is currently processing."""
-        ...
-
-    @property
-    def time(self) -> float:
-        """The current time as the program sees it, in seconds since 1970."""
-        ...
-
-    def is_quiet(self) -> bool:
-        """Return whether logging is suppressed, as it is during a replay."""
-        ...
-
-    def refuse(self, reason: str) -> None:
-        """Make the run stuck."""
-
-    def warn_of_own_permit(self, fiber: Fiber, reason: str) -> None:
-        """Log that *fiber* may wait for a permit that its own run would have to free."""
-
-    def on_signal_awaited(self, name: str) -> None:
-        """Called when the program begins to wait in `free_wait_for_signal`."""
-
-    def on_step_cancelled(self, operation: object) -> None:
-        """Called when the program cancels a running step."""
-
-    def on_child_ended(self, fiber: Fiber, signal: JournalEvent, outcome: Any) -> object:
-        """Called when *fiber* receives a child run's outcome. Return the outcome to deliver."""
-
-
 @final
 class Requests:
     """The open steps, waits and timers of a run, and its unread signals.
@@ -183,7 +141,7 @@ class Requests:
 
     def __init__(
         self,
-        run: RequestOwner,
+        run: Machine,
         recorder: ReactionRecorder,
         error_guard: ErrorGuard,
         programs: Programs,
@@ -443,7 +401,8 @@ class Requests:
             if value is not WRONG_SIGNAL_TYPE:
                 self._recorder.found.received[position] = signal.number
                 if name.startswith(EXIT_SIGNAL):
-                    value = self._run.on_child_ended(self.fiber_at(position), signal, value)
+                    outcome = cast("Exit[Any, Any] | None", value)
+                    value = self._run.on_child_ended(self.fiber_at(position), signal, outcome)
                 elif self._trace is not None and not is_reserved(name):
                     self._trace.on_signal_received(position, signal)
                 if shared_key is not None:

@@ -21,7 +21,7 @@ import asyncio
 from dataclasses import dataclass, field
 from functools import partial
 from itertools import islice
-from typing import TYPE_CHECKING, Final, NamedTuple, Protocol, final
+from typing import TYPE_CHECKING, Final, NamedTuple, final
 
 from effactor.programs._exits import Interrupted
 from effactor_interpreters.durable.machine.own_permits import QueuedTicket, own_waits
@@ -56,9 +56,8 @@ if TYPE_CHECKING:
     from effactor_interpreters.durable.performing.performer import StepOutcome
     from effactor_interpreters.durable.records.programs import Programs
     from effactor_interpreters.durable.records.steps import DurableStep
-    from effactor_interpreters.durable.sql.admitter import Admitter
     from effactor_interpreters.durable.sql.inbox import StoredItem
-    from effactor_interpreters.storage.database import Database
+    from effactor_interpreters.durable.sql.replica import Replica
     from effactor_interpreters.storage.transactions import Transaction
     from effactor_interpreters.storage.values import Values
 
@@ -68,24 +67,6 @@ _STEPS_PER_COMMIT: Final = 50
 _CHECK_OWNER: Final = """
     SELECT id, owner, epoch FROM effactor_runs WHERE id = $1 {FOR_KEY_SHARE}
 """
-
-
-class StepHost(Protocol):
-    """The part of `Replica` that `EngineSteps` uses."""
-
-    @property
-    def database(self) -> Database: ...
-
-    @property
-    def admitter(self) -> Admitter: ...
-
-    def now(self) -> float:
-        """Return the seconds since 1970."""
-        ...
-
-    def on_inbox_item(self, run: str, number: int) -> bool:
-        """Notify *run* of a new inbox item. Return False if this process is not running it."""
-        ...
 
 
 @dataclass(slots=True, eq=False)
@@ -116,7 +97,7 @@ class _CommittedSteps(NamedTuple):
 class EngineSteps:
     """Queues and batches the child run and permit steps of one replica."""
 
-    def __init__(self, host: StepHost, programs: Programs) -> None:
+    def __init__(self, host: Replica, programs: Programs) -> None:
         self._host = host
         self._programs = programs
         self._values = programs.values

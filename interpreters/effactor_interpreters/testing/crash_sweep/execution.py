@@ -110,7 +110,7 @@ class Resumption(NamedTuple):
 
 @final
 class Execution:
-    """Runs one trial. It implements `ProcessObserver` and `PointListener` for its processes.
+    """Runs one trial.
 
     Attributes:
         trial: The planned crashes and other faults.

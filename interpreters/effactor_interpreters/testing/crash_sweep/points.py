@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from contextlib import ExitStack, contextmanager
-from typing import TYPE_CHECKING, Final, NamedTuple, Protocol, TypeVar, final
+from typing import TYPE_CHECKING, Final, NamedTuple, TypeVar, final
 
 from effactor_interpreters.simulation.servers.requests import DatabaseRequest
 from effactor_interpreters.testing.crash_sweep.awaits import AwaitWatcher
@@ -17,6 +17,7 @@ if TYPE_CHECKING:
 
     from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.simulation.world.commits import Commit, Side
+    from effactor_interpreters.testing.crash_sweep.execution import Execution
     from effactor_interpreters.testing.crash_sweep.world import (
         PendingTransaction,
         SweptWorld,
@@ -56,17 +57,6 @@ class PassedPoint(NamedTuple):
     is_in_thread: bool = False
 
 
-class PointListener(Protocol):
-    """The methods of a trial that `PointCounter` calls."""
-
-    def on_point(self, point: PassedPoint) -> None:
-        """Inject the faults that are planned for this point."""
-
-    def has_step_in_flight(self) -> bool:
-        """Return whether a step is running, so that the current await may be part of it."""
-        ...
-
-
 @final
 class PointCounter:
     """Numbers the possible crash points of one process.
@@ -78,7 +68,7 @@ class PointCounter:
 
     def __init__(
         self,
-        listener: PointListener,
+        listener: Execution,
         world: SweptWorld,
         process: System,
         planned: Sequence[RunMoment],

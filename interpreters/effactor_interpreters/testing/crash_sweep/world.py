@@ -6,7 +6,7 @@ import asyncio
 import gc
 import sys
 from contextlib import contextmanager, suppress
-from typing import TYPE_CHECKING, Any, Final, Generic, NamedTuple, Protocol, TypeVar, cast, final
+from typing import TYPE_CHECKING, Any, Final, Generic, NamedTuple, TypeVar, cast, final
 
 from typing_extensions import override
 
@@ -29,6 +29,7 @@ if TYPE_CHECKING:
 
     from effactor_interpreters.durable.interpreter import Durable
     from effactor_interpreters.simulation.choices.servers import RealServers
+    from effactor_interpreters.testing.crash_sweep.execution import Execution
 
 A = TypeVar("A")
 
@@ -91,18 +92,6 @@ class RunRound(NamedTuple):
         return f"round {self.number} of {run}" if self.number else run
 
 
-class ProcessObserver(Protocol):
-    """The callbacks through which a trial can crash or signal a simulated process."""
-
-    def transact(self, transaction: PendingTransaction[A]) -> A:
-        """Commit a write transaction, crashing before or after it if the trial says so."""
-        ...
-
-    def after_step(self, *, is_idle: bool) -> bool:
-        """Run after each simulation step, or when idle. Return whether there is more to do."""
-        ...
-
-
 @final
 class SweptWorld(SimulatedWorld):
     """A simulated world without delays, which reports each step to an observer.
@@ -122,7 +111,7 @@ class SweptWorld(SimulatedWorld):
         super().__init__(ChoiceLog(UniformRandom(str(seed))), seed, conditions, max_refuels)
         self.disk: SweptDatabase = SweptDatabase(FILE)
         self.databases[FILE] = self.disk
-        self.observer: ProcessObserver | None = None
+        self.observer: Execution | None = None
         self.awaited_signals: dict[str, set[str]] = {}
 
     @override
@@ -131,7 +120,7 @@ class SweptWorld(SimulatedWorld):
         self.awaited_signals.setdefault(run, set()).add(name)
 
     @contextmanager
-    def observed_by(self, observer: ProcessObserver) -> Generator[None]:
+    def observed_by(self, observer: Execution) -> Generator[None]:
         """Report all steps and transactions to *observer* for the duration of the block."""
         self.observer = observer
         try:
