@@ -68,6 +68,7 @@ EXCEPTIONS: Final = {
     """,
     "in the upstream source to which a comment links": """
         HasAnyType SET_LOCKTAG_INT64 Struct_vectorcall _isOverlappingOverload _load_unlocked
+        _prepare_channel _prepare_id
         _run_once exit_actor preprocess_limit py_new pysqlite_connection_init_impl setup_profile
         simplify_EXISTS_query sqlite3BeginTransaction transformUnionSubtype visit_callable_type
     """,

@@ -5,7 +5,7 @@ references, without running any of it. The search follows global and closure var
 and the functions and methods that these lead to. It cannot be complete, and need not be: an agent
 that uses a table which it was not found to own gets an error that names `tables=`.
 
-We read bytecode and no source, so an app has the same owners if only its `.pyc` files exist.
+We read bytecode and no source, so an app has the same owners if only its .pyc files exist.
 """
 
 from __future__ import annotations

@@ -44,7 +44,7 @@ def _compiled_folder_of(function: Callable[..., object]) -> str:
 
 OWN_FOLDERS: Final = (
     *(_folder_of("effactor"), _folder_of("effactor_interpreters")),
-    # A `.pyc` file without source keeps the path at which it was compiled.
+    # A .pyc file without source keeps the path at which it was compiled.
     *(_compiled_folder_of(add_application), _compiled_folder_of(_folder_of)),
 )
 """The folders of effactor's own code. Reports hide stack frames from these folders."""
