@@ -6,5 +6,5 @@ See `fibers/attempts.py` for how the attempts of a `retry` share a key.
 * `checkpoints`: loads and stores a step's checkpoints; their size limit; retries if the store fails
 * `metrics`, `traces`: the counters of this process; the spans of runs, and their links
 * `permits`: stores and resizes limits, including rate limits, and decides who gets the next permit
-* `run_steps`: the four steps that an engine performs for them, and their reserved signals
+* `run_steps`: the four steps of child runs and limits, and their reserved signals
 """

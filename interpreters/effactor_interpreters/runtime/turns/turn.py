@@ -129,9 +129,8 @@ class Driver:
         # True if the handler has called `Task.cancelling()`, as `asyncio.timeout` does. We then
         # assume that its waits can time out, so they do not count as deadlocks.
         self.has_timeout: bool = False
-        self.grace: TimerHandle | None = (
-            None  # closes a cancelled handler that runs on for too long
-        )
+        # Closes a cancelled handler that runs on for too long.
+        self.grace: TimerHandle | None = None
         self.answer: object = None  # the result of a handler that finished without waiting
         # The message and reply object of an ask whose handler was called directly and then
         # suspended.
