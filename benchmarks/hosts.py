@@ -245,7 +245,13 @@ async def rows(effort: Effort) -> list[Row]:
     printed = subprocess.check_output(  # noqa: ASYNC221 - nothing else runs
         run_path(CLUSTER)["isolated"](*command), cwd=ROOT, timeout=900
     )
-    return [*made, *(Row(**row) for row in json.loads(printed.splitlines()[-1]))]
+    return [*made, *map(row_from, json.loads(printed.splitlines()[-1]))]
+
+
+def row_from(fields: dict[str, Any]) -> Row:
+    """Rebuild a row from the result of `asdict`."""
+    target = fields.pop("target")
+    return Row(**fields, target=None if target is None else Target(**target))
 
 
 if __name__ == "__main__":

@@ -162,7 +162,8 @@ async def rows(effort: Effort) -> list[Row]:
             target = at_most(28, TIME_MARGIN) if side == OURS and index == 0 else None
             what = f"{side}: {load.what}, the median delay"
             made.append(Row(TOPIC, what, delay, "ms", "", target))
-        for role, baseline in BASELINES[load.what].items():
+        for role in ("writer", "reader"):
+            baseline = None if effort.is_tiny else BASELINES[load.what][role]
             costs = {
                 side: [each[role][index].cost for each in repetitions[side]] for side in modules
             }

@@ -64,7 +64,7 @@ def dry_run(target: str, format_name: str, answers: str | None) -> int:
         return FAILURE
     defect = trace.outcome.defect if isinstance(trace.outcome, Died) else None
     console.check_extras(defect)
-    console.document(getattr(trace, f"to_{format_name}")())
+    console.document(str(trace) if format_name == "text" else getattr(trace, f"to_{format_name}")())
     if defect is not None:
         console.error(users_traceback(defect))
         return FAILURE

@@ -257,7 +257,7 @@ async def main():
 def test_a_host_ends_with_its_lifeline_which_is_all_that_it_has_on_macos(tmp_path: Path) -> None:
     main = """
 async def main():
-    host = await ProcessHosts().start()
+    host = await ProcessHosts()._start()
     host._process.stdin.close()
     print(await asyncio.wait_for(host.wait(), 20))
 """

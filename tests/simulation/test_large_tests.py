@@ -191,6 +191,6 @@ from effactor.interpreters import explore, replay
 print(replay(shop("late cancellation"), {failure.token!r}).error)
 print(explore(shop("late cancellation"), 500).failure.token)
 """
-    folder = Path(shop.__file__).parent
+    folder = Path(shop.__file__).parents[1]
     printed = subprocess.check_output([sys.executable, "-c", code], cwd=folder, text=True)
     assert printed.splitlines() == [str(failure.error), failure.token]
