@@ -52,6 +52,9 @@ def import_all() -> None:
         except ModuleNotFoundError as error:
             if (found.name, error.name) not in NEED_EXTRAS:
                 raise
+    # The loop has left `effactor.testing` at its first name that needs Hypothesis.
+    for name in ("cancel_anywhere", "crash_sweep", "explore_races"):
+        getattr(effactor.testing, name)
 
 
 async def main() -> None:

@@ -64,7 +64,8 @@ def dry_run(target: str, format_name: str, answers: str | None) -> int:
         return FAILURE
     defect = trace.outcome.defect if isinstance(trace.outcome, Died) else None
     console.check_extras(defect)
-    console.document(str(trace) if format_name == "text" else getattr(trace, f"to_{format_name}")())
+    writers = {"text": trace.__str__, "mermaid": trace.to_mermaid, "json": trace.to_json}
+    console.document(writers[format_name]())
     if defect is not None:
         console.error(users_traceback(defect))
         return FAILURE
