@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import re
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from functools import lru_cache
 from importlib import import_module
 from typing import Final
@@ -66,13 +66,15 @@ def importable_module(module: str) -> str:
     """
     if module != "__main__":
         return module
-    main = sys.modules["__main__"]
-    spec = getattr(main, "__spec__", None)
-    if spec is not None:
-        return str(spec.name).removesuffix(".__main__")
-    file = getattr(main, "__file__", None)
-    if file is None:
-        return module
+    return name_of_script(vars(sys.modules["__main__"]))
+
+
+def name_of_script(variables: Mapping[str, object]) -> str:
+    """Return the importable name of the script with these global variables, or `"__main__"`."""
+    name: str = getattr(variables.get("__spec__"), "name", "__main__")
+    if name != "__main__":  # it was started with `python -m`
+        return name.removesuffix(".__main__")
+    file = variables.get("__file__") or "__main__"
     file_name = str(file).replace("\\", "/").rpartition("/")[2]
     return file_name.removesuffix(".pyc").removesuffix(".py")
 

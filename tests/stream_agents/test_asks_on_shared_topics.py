@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import asyncio
+import subprocess
 import sys
 from collections.abc import AsyncIterator
-from types import SimpleNamespace
+from pathlib import Path
+from typing import Any, Final
 
 import pytest
 from stream_agents import deployments
@@ -129,16 +131,62 @@ async def test_a_timeout_names_the_consumer_group_that_should_have_replied() -> 
         may_continue.set()
 
 
-def test_an_agent_of_a_script_has_the_name_under_which_a_client_imports_it(
-    monkeypatch: pytest.MonkeyPatch,
+async def test_an_error_is_logged_with_its_traceback_if_its_ask_has_timed_out(
+    caplog: pytest.LogCaptureFixture,
 ) -> None:
-    async def add(stream: StreamT[int]) -> None: ...
+    app = App("shop")
+    may_fail = asyncio.Event()
 
-    def name_in(file: str) -> str:
-        monkeypatch.setitem(sys.modules, "__main__", SimpleNamespace(__file__=file))
-        return App("shop").agent()(add).name
+    @app.agent(name="slow")
+    async def slow(stream: StreamT[int]) -> None:
+        async for _ in stream:
+            await may_fail.wait()
+            raise KeyError
 
-    add.__module__ = "__main__"
-    add.__qualname__ = "add"
-    assert name_in("/app/sums.py") == "sums.add"
-    assert name_in("<stdin>") == "shop.add"
+    async with app:
+        with pytest.raises(AskTimeout):
+            await slow.ask(1, timeout=0.01)
+        may_fail.set()
+        await until(lambda: "its sender may not see the error" in caplog.text)
+    assert "raise KeyError" in caplog.text
+
+
+SCRIPT: Final = """
+import multiprocessing
+from effactor.stream_agents import App
+
+@App("shop").agent()
+async def add(stream): ...
+
+print(add.name, flush=True)
+if __name__ == "__main__":
+    multiprocessing.get_context("spawn").Process().start()
+"""
+
+
+@pytest.mark.process
+@pytest.mark.parametrize(
+    ("file", "arguments", "name"),
+    [
+        ("sums.py", "-c __import__('sums')", "sums.add"),
+        ("sums.py", "sums.py", "sums.add"),
+        ("sums.py", "-m cProfile -o profile sums.py", "sums.add"),
+        ("bank/sums.py", "-m bank.sums", "bank.sums.add"),
+        ("bücher.py", "bücher.py", "shop.add"),
+    ],
+)
+def test_an_agent_of_a_script_has_one_name_however_it_is_started(
+    tmp_path: Path, file: str, arguments: str, name: str
+) -> None:
+    script = tmp_path / file
+    script.parent.mkdir(exist_ok=True)
+    script.write_text(SCRIPT, "utf-8")
+    command = [sys.executable, *arguments.split()]
+    printed = subprocess.check_output(command, cwd=tmp_path, text=True, timeout=120)
+    assert set(printed.split()) == {name}
+
+
+def test_an_agent_of_a_notebook_is_named_after_its_app() -> None:
+    variables: dict[str, Any] = {"__name__": "__main__"}
+    exec("async def add(stream): ...", variables)  # noqa: S102 - as a notebook does
+    assert App("shop").agent()(variables["add"]).name == "shop.add"

@@ -17,7 +17,7 @@ from lives import life, simulated
 
 from effactor import free_sleep
 from effactor.brokers import MemoryBroker
-from effactor.errors import AskTimeout, MissingAnswer, RunStuck
+from effactor.errors import AskTimeout, MessageDropped, MissingAnswer, RunStuck
 from effactor.faults import Faults
 from effactor.interpreters import Simulation, dry_run, explore, replay, simulate
 from effactor.stream_agents import App, Record, Serde, StreamT, tumbling
@@ -143,6 +143,39 @@ def test_a_typo_in_a_deserializer_fails_the_test() -> None:
             await asyncio.sleep(1)
 
     assert isinstance(simulate(scenario).error, AttributeError)
+
+
+def test_an_error_of_a_serde_does_not_fail_the_test_if_an_ask_raises_it() -> None:
+    async def scenario() -> None:
+        app = App("shop")
+        serde = Serde(lambda *_: b"ann", lambda data, _: data.customer)
+        agent = app.agent(app.topic("orders", value_serializer=serde), name="mail")(raising([]))
+        async with app:
+            with pytest.raises(MessageDropped, match="customer"):
+                await agent.ask(Order("ann"))
+
+    assert simulate(scenario).ok
+
+
+def test_an_event_that_fails_after_its_reply_is_undone_and_retried() -> None:
+    async def scenario() -> None:
+        app = App("shop")
+        counts = app.Table("counts", default=int)
+        errors = [ConnectionError()]
+
+        @app.agent(app.topic("orders", value_type=Order), name="count")
+        async def count(orders: StreamT[Order]) -> AsyncIterator[int]:
+            async for order in orders:
+                counts[order.customer] += 1
+                yield counts[order.customer]
+                if errors:
+                    raise errors.pop()
+
+        async with app:
+            assert await count.ask(Order("ann"), key="ann") == 1
+            assert await count.ask(Order("ann"), key="ann") == 2
+
+    assert simulate(scenario).ok
 
 
 def test_an_error_fails_the_test_if_its_ask_has_timed_out() -> None:

@@ -26,6 +26,7 @@ from effactor.schedules import spaced
 from effactor.stream_agents import App, Record, Serde, StreamT, tumbling
 from effactor.streams._join import KeptItems
 from effactor.topics import Subscription
+from effactor.topics._codecs import TopicEnvelope
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable
@@ -366,6 +367,20 @@ def test_an_ask_gets_the_reply_for_its_first_pair_and_a_tombstone_has_none(in_me
             assert await pair.ask(Order(3, "a", START)) == [3, 2]
             await shop.pass_time(100)
             await shop.expect((1, 2), (3, 2))
+
+    in_memory(scenario)
+
+
+def test_a_join_does_not_reply_to_an_ask_of_faust_on_its_other_side(in_memory: Run) -> None:
+    async def scenario(shop: Shop) -> None:
+        async with shop.worker() as app:
+            # Such an ask names no agent. This reply topic is refused, so a reply is a dead letter.
+            request = TopicEnvelope(Payment(2, "a", START), "id", reply_to="elsewhere")
+            system = app._connected().actor_system
+            await system.publish(shop.topics(app)[1].parts[0], request)
+            await shop.order(1, "a", 0)
+            await shop.expect((1, 2))
+            assert not system.dead_letters
 
     in_memory(scenario)
 

@@ -8,7 +8,7 @@ from uuid import uuid4
 import pytest
 from waiting import until
 
-from effactor.stream_agents import App, StreamT, tumbling
+from effactor.stream_agents import App, Record, StreamT, tumbling
 from effactor.stream_agents._loop.routes import Route
 
 if TYPE_CHECKING:
@@ -117,3 +117,18 @@ async def test_through_refuses_a_key_of_bytes_that_would_arrive_as_text() -> Non
     async with copy.test_context() as agent:
         with pytest.raises(TypeError, match="key_type=bytes"):
             await agent.put(1, key=b"ann")
+
+
+async def test_group_by_of_a_field_forwards_a_tombstone_with_a_key_of_bytes() -> None:
+    class Visit(Record):
+        page: str
+
+    app = App("shop")
+
+    @app.agent(app.topic("visits", key_type=bytes, value_type=Visit), name="count")
+    async def count(stream: StreamT[Visit]) -> AsyncIterator[str]:
+        async for key, visit in stream.group_by("page").items():
+            yield f"{key} {visit}"
+
+    async with count.test_context() as agent:
+        assert await agent.put(None, key=b"ann") == "ann None"

@@ -262,7 +262,7 @@ class StreamAgent(Generic[V, R]):
         value = request.value
         here = topic.app._connected()
         if self._runs_nowhere():
-            why = "does not run in any worker; write await app.start()"
+            why = "does not run in any worker; write await app.start(), or see why it has ended"
             raise ActorStopped(self.name, value, why)
         event = topic._outgoing(value, key, partition, metadata)
         seconds = topic.app.ask_timeout if timeout is None else timeout

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import inspect
 import operator
 import os
 import re
@@ -24,7 +25,7 @@ from effactor._internal.arguments import (
     in_seconds,
     seconds,
 )
-from effactor._internal.module_names import importable_module
+from effactor._internal.module_names import name_of_script
 from effactor._internal.quoting import quoted
 from effactor._internal.typevars import R, V
 from effactor.actors._errors import ActorStopped
@@ -444,9 +445,12 @@ class App:
 
     def _name_of(self, function: Any) -> str:
         """Return a name for a function that is the same in a script and where that is imported."""
-        module = importable_module(function.__module__)
-        if module == "__main__" or re.search(r"[^\w.-]", module):
-            # No other process can import a notebook, `<stdin>` or `my script.py`.
+        module = function.__module__
+        if module in {"__main__", "__mp_main__"}:  # the second is a child of `multiprocessing`
+            # Under a profiler, the module `__main__` is the profiler, and not the script.
+            module = name_of_script(getattr(inspect.unwrap(function), "__globals__", {}))
+        if module == "__main__" or re.search(r"[^\w.-]", module, re.ASCII):
+            # A notebook has no name, and `<stdin>` or `my script` cannot be part of a topic's name.
             module = self.id
         return f"{module}.{function.__qualname__}".replace("<locals>.", "")
 

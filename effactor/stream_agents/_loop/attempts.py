@@ -228,7 +228,7 @@ class Attempts:
             # The sender gets the error at once, so we do not retry. But we cannot know whether it
             # still waits, or has taken the reply of an earlier attempt. So we keep the event.
             if is_unheard:
-                text = "%s: an event failed, and no ask waits for its error: %s"
+                text = "%s: an event failed, and its sender may not see the error: %s"
                 consumer.system.log.warning(text, self._name, quoted(error), exc_info=error)
                 self._report(error, is_dead_letter=True)
             consumer.dead_letter(

@@ -304,7 +304,8 @@ class AppTopic(Generic[V]):
     def _key_text(self, key: object) -> Key:
         if not isinstance(key, bytes):
             return key_text(self._where, key)
-        if self._key_type is None:
+        # A repartition topic has no declared type, and gets the old key of a tombstone.
+        if self._key_type is None and not self.parts[0].source:
             raise TypeError(
                 f"{self._where}: the key {quoted(key)} would arrive as text; send a string, or "
                 "declare the topic with key_type=bytes"
