@@ -36,7 +36,8 @@ def used_words() -> set[str]:
         code += ["".join(cell["source"]) for cell in json.loads(notebook.read_bytes())["cells"]]
     for page in (ROOT / "README.md", *ROOT.glob("docs/**/*.md")):
         text = page.read_text("utf-8")
-        if "{eval-rst}" not in text:
+        is_generated = "{eval-rst}" in text or page.name == "command-line.md"
+        if not is_generated:
             code += [match[2] for match in _CODE.finditer(text)]
     return set(re.findall(r"\w+", " ".join(code)))
 

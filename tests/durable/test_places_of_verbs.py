@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from inspect import signature
 from typing import Any, Final, get_args, get_type_hints
 from unittest.mock import AsyncMock
 
@@ -10,6 +11,7 @@ import pytest
 from effactor.cli._runs import runs
 from effactor.durable import Durable, DurableClient, ui
 from effactor_interpreters.durable.engine import Engine
+from effactor_interpreters.durable.machine.held_exceptions import StoredState
 from effactor_interpreters.durable.pages import actions, app, rendering
 from effactor_interpreters.durable.pages.actions import VERBS, Verb
 from effactor_interpreters.durable.sql.engine import SqlEngine
@@ -30,6 +32,16 @@ def methods_of(cls: type[Any]) -> set[str]:
 def test_each_engine_has_each_method_of_the_protocol(engine: type[Any]) -> None:
     missing = methods_of(Engine) - methods_of(engine)
     assert not missing, f"add {missing} to `{engine.__name__}` in {engine.__module__}"
+
+
+def test_durable_has_each_verb_of_the_engines() -> None:
+    about_one_run = {
+        name
+        for name in methods_of(Engine)
+        if list(signature(getattr(Engine, name)).parameters) == ["self", "run"]
+    }
+    missing = about_one_run - methods_of(Durable) - {"snapshot"}
+    assert not missing, f"add {missing} to `Durable` in durable/interpreter.py"
 
 
 def test_the_blocking_client_has_each_method_of_durable() -> None:
@@ -55,6 +67,14 @@ async def test_each_verb_calls_the_method_of_its_name(verb: Verb) -> None:
     await actions.apply(durable, database, verb, "order-7")
     called = [name for name, _, _ in durable.method_calls]
     assert called == [verb], f"add {verb} to `apply` in durable/pages/actions.py"
+
+
+@pytest.mark.parametrize("verb", VERBS)
+def test_the_page_knows_when_each_verb_is_refused(verb: Verb) -> None:
+    try:
+        actions.refusal_of(verb, StoredState("order-7", "running"))
+    except AssertionError:  # from `assert_never`
+        pytest.fail(f"add {verb} to `refusal_of` in durable/pages/actions.py")
 
 
 def test_the_check_of_permissions_declares_each_verb() -> None:
