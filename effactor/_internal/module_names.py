@@ -76,7 +76,8 @@ def name_of_script(variables: Mapping[str, object]) -> str:
         return name.removesuffix(".__main__")
     file = variables.get("__file__") or "__main__"
     file_name = str(file).replace("\\", "/").rpartition("/")[2]
-    return file_name.removesuffix(".pyc").removesuffix(".py")
+    # In `__pycache__`, the file has a name such as `shop.cpython-311.pyc`.
+    return re.sub(r"(\.cpython-.*)?\.pyc?$", "", file_name)
 
 
 def public_module(module: str, qualname: str) -> str:

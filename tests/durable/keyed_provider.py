@@ -8,7 +8,7 @@ from functools import wraps
 from tempfile import TemporaryDirectory
 from typing import TYPE_CHECKING, Any, Final
 
-from every_engine import ENGINES, on_engines
+from durable.every_engine import ENGINES, on_engines
 from lives import ticking
 from waiting import eventually
 

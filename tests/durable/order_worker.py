@@ -13,8 +13,8 @@ from typing import Any, Final, NamedTuple
 
 from durable.order_provider import SESSIONS, WORKER, Wallet, here
 from durable.random_orders import PROGRAMS
+from durable.temporal_worker import short_timeouts
 from sqlalchemy import create_engine
-from temporal_worker import short_timeouts
 
 from effactor import ActorSystem
 from effactor.durable import Durable

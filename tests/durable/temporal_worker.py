@@ -1,4 +1,4 @@
-"""A worker for `test_temporal_kills.py`: `python temporal_worker.py WHERE STORE`.
+"""A worker for `test_temporal_kills.py`: `temporal_worker WHERE STORE`.
 
 It prints the number of a round where it is worth killing. In an even round that is in a step of a
 child that holds a permit. In an odd one it is between a handler's commit and its reminder's start.

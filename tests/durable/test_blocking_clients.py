@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 from uuid import uuid4
 
 import pytest
-from every_engine import on_engines, on_every_engine
+from durable.every_engine import on_engines, on_every_engine
 from lives import Engine, as_main, life, process, simulated, ticking
 from waiting import eventually, until
 

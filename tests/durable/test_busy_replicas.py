@@ -8,7 +8,7 @@ from collections import Counter
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from every_engine import on_engines
+from durable.every_engine import on_engines
 from lives import DAY, Engine, as_main, engine_of, process, simulated, slow, waits
 from postgres_node import Role, new_postgres
 from waiting import eventually, until

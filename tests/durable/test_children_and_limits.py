@@ -11,7 +11,7 @@ from datetime import UTC, datetime, timedelta
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from every_engine import also_under_run_free, on_every_engine
+from durable.every_engine import also_under_run_free, on_every_engine
 from lives import DAY, BusyError, Engine, let_fail, ticking, waits
 from waiting import until
 

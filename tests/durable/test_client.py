@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any, Final
 from unittest.mock import Mock
 
 import pytest
-from every_engine import ENGINES
+from durable.every_engine import ENGINES
 from lives import SERVICE, outsider, ticking
 from sqlalchemy import create_engine
 from sqlalchemy.orm import scoped_session, sessionmaker

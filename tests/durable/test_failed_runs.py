@@ -10,7 +10,7 @@ from logging.handlers import BufferingHandler
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from every_engine import on_engines, on_every_engine
+from durable.every_engine import on_engines, on_every_engine
 from lives import Engine, as_main, let_fail, process, simulated, waits
 
 from effactor import Do, fail, free_call, free_run_child, free_sleep, free_wait_for_signal, program

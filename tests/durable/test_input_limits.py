@@ -13,7 +13,7 @@ from random import Random
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 import pytest
-from every_engine import on_engines
+from durable.every_engine import on_engines
 from lives import SERVICE, Book, Engine, Note
 from overlaps import asyncpg
 from postgres_node import with_search_path

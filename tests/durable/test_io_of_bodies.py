@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any, Final
 from zoneinfo import ZoneInfo
 
 import pytest
-from every_engine import ENGINES
+from durable.every_engine import ENGINES
 from waiting import TIMEOUT
 
 from effactor import Do, free_call, free_sleep, free_thread, program

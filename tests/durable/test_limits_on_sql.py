@@ -8,7 +8,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from every_engine import on_engines
+from durable.every_engine import on_engines
 from lives import DAY, BusyError, Engine, as_main, engine_of, events_of, process, simulated
 from waiting import until
 

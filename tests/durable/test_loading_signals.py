@@ -8,7 +8,7 @@ from functools import partial
 from typing import Any
 
 import pytest
-from every_engine import on_engines
+from durable.every_engine import on_engines
 from lives import DAY, Engine, as_main, engine_of, outsider, process, simulated
 
 from effactor import Do, free_sleep, free_wait_for_signal, program

@@ -16,13 +16,11 @@ from typing import TYPE_CHECKING, Any, cast
 
 import aiohttp
 import httpx
-import marked_secrets
 import psycopg
 import pytest
-from effort import SEED
-from every_engine import on_engines
-from lives import Engine, waits
-from marked_secrets import (
+from durable import marked_secrets
+from durable.every_engine import on_engines
+from durable.marked_secrets import (
     DURABLE_FAILURES,
     FAILURES,
     GATEWAY,
@@ -46,6 +44,8 @@ from marked_secrets import (
     waiting,
     watching,
 )
+from effort import SEED
+from lives import Engine, waits
 from meters import Meters
 from multidict import CIMultiDict, CIMultiDictProxy
 from pydantic_ai import Agent
@@ -142,7 +142,7 @@ async def add_pages(shown: Shown, durable: Durable, redact: str | None = None) -
 
 
 def add_commands(shown: Shown, shell: Shell, database: str, runs: list[str]) -> None:
-    code = ["marked_secrets:PROGRAMS", "--shared", "marked_secrets:SHARED"]
+    code = ["durable.marked_secrets:PROGRAMS", "--shared", "durable.marked_secrets:SHARED"]
     commands = [["list", database], ["check", database, *code]]
     for run in runs:
         commands += [["show", database, run], ["result", database, run]]
@@ -316,7 +316,7 @@ def edit_rows(old: str, new: str, _: pytest.MonkeyPatch, database: str) -> None:
 
 CHANGES: dict[str, Callable[[pytest.MonkeyPatch, str], None]] = {
     "changed code": change_the_code,
-    "missing import": partial(edit_rows, "$marked_secrets:Card", "$not_imported:Card"),
+    "missing import": partial(edit_rows, "$durable.marked_secrets:Card", "$not_imported:Card"),
     "missing class": partial(edit_rows, ":Card", ":Gone"),
     "removed field": partial(edit_rows, '"number":', '"former":'),
     "damaged row": partial(edit_rows, '"ada",', '"ada"'),

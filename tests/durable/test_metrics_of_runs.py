@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 import yaml
-from every_engine import on_engines
+from durable.every_engine import on_engines
 from lives import Book, Engine, Knock, as_main, engine_of, let_fail, simulated, waits
 from meters import Meters
 from opentelemetry.exporter.prometheus import PrometheusMetricReader

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
-from every_engine import on_engines
+from durable.every_engine import on_engines
 from lives import Engine, process, simulated
 
 from effactor import ActorSystem, Do, program, pure

@@ -9,7 +9,7 @@ from logging.handlers import BufferingHandler
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from every_engine import on_engines, on_every_engine
+from durable.every_engine import on_engines, on_every_engine
 from lives import Engine, ticking, waits
 from waiting import until
 

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from every_engine import on_engines
+from durable.every_engine import on_engines
 from lives import DAY, SERVICE, Engine, as_main, engine_of, outsider, process, simulated, waits
 from postgres_node import new_postgres
 from progress_writers import Scribe, Text

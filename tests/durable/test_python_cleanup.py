@@ -14,6 +14,7 @@ import pytest
 from effactor import ActorSystem
 from effactor.durable import Durable
 from effactor.errors import RunStuck
+from effactor.interpreters import simulate
 from effactor_interpreters.durable.machine.python_cleanup import (
     cleanup_step_of_function,
     cleanup_step_of_helpers,
@@ -310,3 +311,18 @@ async def test_a_worker_logs_once_if_it_has_no_source(
             async with durable:
                 await durable.run(module.block(), id=run)
     assert caplog.text.count(f"has no source for {module.__file__}, so") == (0 if has_source else 1)
+
+
+def test_a_simulated_worker_does_not_log_that_it_has_no_source(
+    load: Load, tmp_path: Path, caplog: pytest.LogCaptureFixture
+) -> None:
+    module = load(block_with(ALLOWED[0]))
+    (tmp_path / f"{module.__name__}.py").unlink()
+    linecache.clearcache()
+
+    async def scenario() -> None:
+        async with ActorSystem() as system, Durable(system, "runs.db", [module.block]):
+            pass
+
+    assert simulate(scenario).ok
+    assert "has no source" not in caplog.text

@@ -133,7 +133,7 @@ async def test_no_order_ends_wrongly_while_real_workers_are_killed(
     kind: str, postgres_url: str, request: pytest.FixtureRequest
 ) -> None:
     from durable.order_worker import durable_of, use_database
-    from temporal_worker import short_timeouts
+    from durable.temporal_worker import short_timeouts
 
     where = postgres_url
     if kind == "temporal":

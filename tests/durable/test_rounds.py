@@ -11,7 +11,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from every_engine import on_engines
+from durable.every_engine import on_engines
 from lives import DAY, Engine, engine_of, outsider, process, simulated, waits
 from overlaps import new_tables
 from releases.direct_tables import direct_tables

@@ -7,7 +7,7 @@ from datetime import timedelta
 from typing import Any
 
 import pytest
-from every_engine import on_every_engine
+from durable.every_engine import on_every_engine
 from lives import BusyError, Engine, ticking
 from waiting import until
 

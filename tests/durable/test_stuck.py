@@ -9,7 +9,7 @@ from functools import wraps
 from typing import TYPE_CHECKING, Any, Final
 
 import pytest
-from every_engine import on_every_engine
+from durable.every_engine import on_every_engine
 from lives import Engine, ticking
 from waiting import eventually, until
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import sys
 from asyncio.subprocess import PIPE, Process
 from contextlib import suppress
 from itertools import accumulate
@@ -11,11 +10,12 @@ from typing import TYPE_CHECKING
 from uuid import uuid4
 
 import pytest
-import temporal_worker
+from durable import temporal_worker
+from durable.temporal_worker import REMINDERS, ROOM, VISITS, remind, rounds, short_timeouts
 from effort import scaled
 from lives import Read, ticking
+from run_module import command_for
 from temporal_servers import replay
-from temporal_worker import REMINDERS, ROOM, VISITS, remind, rounds, short_timeouts
 from waiting import until
 
 from effactor import ActorSystem
@@ -40,7 +40,7 @@ async def test_killed_workers_cause_no_wrong_result(
     busy: dict[int, Process] = {}  # the worker that was killed in each round
 
     async def start_worker() -> None:
-        command = sys.executable, temporal_worker.__file__, url, postgres_url
+        command = *command_for(temporal_worker.__name__), url, postgres_url
         workers.append(await asyncio.create_subprocess_exec(*command, stdin=PIPE, stdout=PIPE))
         readers.append(asyncio.create_task(read(workers[-1])))
 

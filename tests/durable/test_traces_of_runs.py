@@ -7,7 +7,7 @@ from contextlib import asynccontextmanager, suppress
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from every_engine import on_engines, on_every_engine
+from durable.every_engine import on_engines, on_every_engine
 from lives import Book, Engine, Knock, as_main, engine_of, simulated, waits
 from opentelemetry.baggage import set_baggage
 from opentelemetry.context import attach, detach

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, Final
 from unittest.mock import patch
 
 import pytest
-from every_engine import on_engines
+from durable.every_engine import on_engines
 from lives import Engine, as_main, ticking
 from waiting import until
 

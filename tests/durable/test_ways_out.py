@@ -17,6 +17,7 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 from durable import stuck_orders
+from durable.every_engine import on_every_engine
 from durable.stuck_orders import (
     CAUSES,
     SHOP,
@@ -37,7 +38,6 @@ from durable.stuck_orders import (
     wait_for_ever,
     weigh,
 )
-from every_engine import on_every_engine
 from fragments import DOCS
 from lives import Engine, as_main, engine_of, let_fail, simulated, ticking
 from waiting import until

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import inspect
 from typing import TYPE_CHECKING, Any
 
@@ -42,6 +43,23 @@ def test_an_operation_has_the_line_of_its_do_block() -> None:
         return sim.run_all([knows_its_line(), free_ask(sim.spawn(Asked), "line")])
 
     assert simulate(scenario).value == [True, True]
+
+
+def test_an_operation_has_its_line_after_a_step_has_waited_and_raised() -> None:
+    async def refuse() -> None:
+        await asyncio.sleep(1)
+        raise KeyError
+
+    @program
+    def recovers() -> Do[bool]:
+        with pytest.raises(KeyError):
+            yield from free_call(refuse)
+        frame = inspect.currentframe()
+        assert frame is not None
+        line = yield from free_call(line_of_operation)
+        return line == f"test_fiber_watcher.py:{frame.f_lineno - 1}"
+
+    assert simulate(recovers()).value
 
 
 def test_a_watcher_forgets_a_fiber_that_has_raised() -> None:

@@ -8,10 +8,13 @@ import re
 import shutil
 import subprocess
 import sys
+from importlib.util import cache_from_source
 from pathlib import Path
 from typing import Final
 
 import pytest
+
+from effactor._internal.module_names import name_of_script
 
 pytestmark = pytest.mark.process
 
@@ -148,3 +151,7 @@ def test_a_stream_app_finds_the_owners_of_its_tables(tmp_path: Path, suffix: str
 def test_a_compiled_script_reads_the_run_that_its_source_has_stored(tmp_path: Path) -> None:
     for suffix in "py", "pyc":
         assert run_main(tmp_path, {"main": STORES_A_CLASS}, suffix).stdout == "Receipt(cents=5)\n"
+
+
+def test_a_script_in_the_cache_of_bytecode_has_the_name_of_its_source() -> None:
+    assert name_of_script({"__file__": cache_from_source("/app/shop.py")}) == "shop"

@@ -185,7 +185,7 @@ def test_programs_answer_and_run_side_by_side() -> None:
         assert world.run(pure(1)) == 1
         assert world.run_all([pure(1), free_sleep(9).map(lambda _: 2)]) == [1, 2]
         assert world.run(asynchronous) == 0
-        assert len(world._tokens) == 3
+        assert len(world._ran) == 3
 
     async def asynchronous(sim: Simulation) -> int:
         ref = await sim.system.spawn(Counter, "counter")
@@ -257,7 +257,7 @@ def test_tokens_of_drawn_runs_replay_them() -> None:
             return count(sim, 3)
 
         counted = world.run(scenario)
-        assert replay(scenario, world._tokens[0]).value == counted
+        assert replay(scenario, world._ran[0]).value == counted
 
     test_replays()
 

@@ -198,6 +198,17 @@ def test_an_error_is_written_as_in_a_traceback(error: object, text: str) -> None
     assert error_text(error) == text
 
 
+@dataclass
+class Client:
+    key: str
+
+    def send(self) -> None: ...
+
+
+class CallableClient(Client):
+    def __call__(self) -> None: ...
+
+
 WITH_KEY = partial(print, "key-4000")
 
 
@@ -210,6 +221,8 @@ WITH_KEY = partial(print, "key-4000")
         {WITH_KEY},
         Login(WITH_KEY),
         [OSError(WITH_KEY)],
+        [Client("key-4000").send],
+        [CallableClient("key-4000")],
     ],
 )
 def test_an_error_hides_the_settings_of_a_callable_inside_its_argument(argument: object) -> None:

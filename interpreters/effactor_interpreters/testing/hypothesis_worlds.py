@@ -159,11 +159,6 @@ class World:
         self._ran: list[str] = []
         self._context: object = None
 
-    @property
-    def _tokens(self) -> tuple[str, ...]:
-        """The tokens of the runs so far."""
-        return tuple(self._ran)
-
     # The overloads overlap, because the result type `A` could itself be a coroutine. Type checkers
     # use the first overload that matches.
     @overload

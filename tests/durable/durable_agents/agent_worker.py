@@ -96,7 +96,7 @@ def main() -> None:
     run = uuid4().hex
     timeouts: AbstractContextManager[None] = nullcontext()
     if settings.where.startswith("temporal:"):
-        from temporal_worker import short_timeouts  # the other engines need not wait for it
+        from durable.temporal_worker import short_timeouts  # the other engines need not wait for it
 
         timeouts = short_timeouts()
     gc.freeze()  # or each life searches all that is imported for garbage

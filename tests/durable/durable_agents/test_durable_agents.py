@@ -16,8 +16,8 @@ from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
 from uuid import UUID, uuid4
 
 import pytest
+from durable.every_engine import on_every_engine
 from endpoints import served
-from every_engine import on_every_engine
 from lives import DAY, Engine, as_main, let_fail, process, simulated
 from opentelemetry.sdk.trace import TracerProvider
 from opentelemetry.sdk.trace.export import SimpleSpanProcessor

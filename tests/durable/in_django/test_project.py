@@ -17,9 +17,9 @@ from urllib.parse import urlsplit
 
 import httpx
 import pytest
+from durable.marked_secrets import MARK, excerpt_with_mark
 from effort import SEED, scaled
 from fragments import file_of
-from marked_secrets import MARK, excerpt_with_mark
 from race_sessions import kinds_in, table_in
 from sessions import ENVIRONMENT, plugin_options
 from waiting import TIMEOUT, block_until
