@@ -750,6 +750,7 @@ def test_threads_share_the_only_connection_of_a_pool_of_redis() -> None:
             lines = [await reader.readline() for _ in range(2 * int(header[1:]))]
             total += lines[1] == b"INCRBY\r\n"
             writer.write(b":%d\r\n" % total)
+        writer.close()
 
     async def scenario() -> None:
         pool.reset()

@@ -552,7 +552,7 @@ class SqliteDatabase(Database):
         # `mode=rw` prevents SQLite from creating the file if it is missing.
         uri = f"{self._path.as_uri()}?mode=rw"
         try:
-            with closing(Reader(uri, _LOCK_TIMEOUT, uri=True)) as connection:
+            with closing(Reader(uri, timeout=_LOCK_TIMEOUT, uri=True)) as connection:
                 return self.read(partial(fetch_from_sqlite, connection))
         except sqlite3.Error as error:
             raise DatabaseAccessError(f"{self.name} cannot be used: {error}") from None
