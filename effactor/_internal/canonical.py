@@ -18,6 +18,7 @@ from fractions import Fraction
 from functools import lru_cache, partial
 from hashlib import blake2b
 from pathlib import PurePath
+from types import UnionType
 from typing import Any, Final
 from uuid import UUID
 
@@ -213,8 +214,9 @@ def _other(value: object, _ancestors: Ancestors) -> str:
     cls = class_of(value)
     class_name = str(cls.__qualname__)
     name: object = getattr(value, "__qualname__", None)
-    if isinstance(name, str):  # a function, a class, or a decorator's wrapper
-        return name
+    # Since Python 3.14 each union has the name "Union", which would hide its members.
+    if isinstance(name, str) and cls is not UnionType:
+        return name  # a function, a class, or a decorator's wrapper
     repr_method: object = cls.__repr__
     if repr_method is object.__repr__:
         return class_name

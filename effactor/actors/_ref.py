@@ -21,8 +21,8 @@ Rejected:
 * Ordinary delegating methods for these three: the extra call makes an ask or a tell 20% slower.
   The other methods are called rarely enough to delegate in the ordinary way.
 * Filling the slots in `__init__`: every spawn would create three bound methods, used or not.
-* Slots alone: a class cannot have a slot and a method with the same name, so `help` and mocks with
-  `spec=ActorRef` would not see the methods. The metaclass makes them visible.
+* Slots alone: a class cannot have a slot and a method with the same name, so `help` and
+  `create_autospec` would not see the methods. The metaclass makes them visible.
 """
 
 from __future__ import annotations

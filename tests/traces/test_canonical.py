@@ -128,6 +128,10 @@ def test_a_value_has_one_text(value: object, text: str) -> None:
     assert text == canonical(value).replace(f"{__name__}.", "test_canonical.")
 
 
+def test_a_union_shows_its_members() -> None:
+    assert canonical(int | None) == "int | None"
+
+
 def test_a_huge_integer_has_a_text() -> None:
     assert canonical(10**6000) == hex(10**6000)
 

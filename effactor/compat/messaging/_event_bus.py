@@ -97,5 +97,5 @@ def _response_of(outcome: AgentResponse | BaseException, message: AgentMessage) 
 
 
 async def _report(name: str, error: BaseException) -> None:
-    context = {"message": f"{name}, failed", "exception": error, "future": asyncio.current_task()}
+    context = {"message": f"{name}, failed", "exception": error, "source": asyncio.current_task()}
     asyncio.get_running_loop().call_exception_handler(context)

@@ -145,7 +145,7 @@ class AppSystem:
                 await function()
         except Exception as error:
             message = f"{name} of {self._app!r} failed"
-            context = {"message": message, "exception": error, "future": asyncio.current_task()}
+            context = {"message": message, "exception": error, "source": asyncio.current_task()}
             asyncio.get_running_loop().call_exception_handler(context)
 
     def is_in_agent(self) -> bool:
