@@ -34,6 +34,10 @@ class Item(NamedTuple):
     number: int = 0
 
 
+def count_kept(pairs: Pairs) -> int:
+    return len(pairs._kept._heap)
+
+
 def plain_loop(
     left: Iterable[Item], right: Iterable[Item], within: float, how: How
 ) -> Counter[tuple[Item | None, Item | None]]:
@@ -77,10 +81,10 @@ def test_a_join_returns_the_pairs_of_a_loop_over_all_items_that_are_not_late(
             in_time[side].append(item)
             latest = max(latest, seconds)
             kept = sum(each.time >= latest - late - within for each in in_time[0] + in_time[1])
-            assert len(pairs) == kept
+            assert count_kept(pairs) == kept
 
     assert Counter(found + pairs.forget()) == plain_loop(*in_time, within, how)
-    assert len(pairs) == 0
+    assert count_kept(pairs) == 0
 
 
 @pytest.mark.search
