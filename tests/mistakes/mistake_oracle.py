@@ -47,7 +47,9 @@ from mistaken_applications import APPLICATIONS, Application, Bug, Files
 Outcome = Literal["explained", "harmless", "misleading", "silent"]
 
 CPU_SECONDS: Final = 20
-PYTEST_SECONDS: Final = 40
+# This ends only a run that waits forever. Beside the other tests of the gate, a run may get a
+# fifth of a core, and must still be able to use its `CPU_SECONDS`.
+PYTEST_SECONDS: Final = 5 * CPU_SECONDS
 LIVE_SECONDS: Final = 10
 """After these times a process counts as hanging. The originals need about a tenth of them."""
 
