@@ -166,7 +166,7 @@ def damages(where: str) -> list[Damage]:
         for value in dict.fromkeys(
             ["NULL", *by_type.get(kind, ()), *(() if is_postgres else _OF_ANY_TYPE)]
         )
-        if (column, value) != ("first_epoch", "NULL")  # the database refuses it
+        if value != "NULL" or column not in {"first_epoch", "format"}  # the database refuses it
         if (column, value) != ("wake", "NULL")  # it means that only a signal wakes the run
         # Any text there is the name of another signal, so the run rightly keeps waiting.
         if (table.name, column) != ("inbox", "key") or not value.startswith("'")
