@@ -76,7 +76,7 @@ def name_of_script(variables: Mapping[str, object]) -> str:
         return name.removesuffix(".__main__")
     file = variables.get("__file__") or "__main__"
     file_name = str(file).replace("\\", "/").rpartition("/")[2]
-    # In `__pycache__`, the file has a name such as `shop.cpython-311.pyc`.
+    # In the cache of bytecode, the file has a name such as "shop.cpython-311.pyc".
     return re.sub(r"(\.cpython-.*)?\.pyc?$", "", file_name)
 
 

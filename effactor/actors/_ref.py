@@ -22,7 +22,7 @@ Rejected:
   The other methods are called rarely enough to delegate in the ordinary way.
 * Filling the slots in `__init__`: every spawn would create three bound methods, used or not.
 * Slots alone: a class cannot have a slot and a method with the same name, so `help` and
-  `create_autospec` would not see the methods. The metaclass makes them visible.
+  autospecced mocks would not see the methods. The metaclass makes them visible.
 """
 
 from __future__ import annotations
