@@ -51,7 +51,7 @@ CPU_SECONDS: Final = 20
 # fifth of a core, and must still be able to use its `CPU_SECONDS`.
 PYTEST_SECONDS: Final = 5 * CPU_SECONDS
 LIVE_SECONDS: Final = 10
-"""After these times a process counts as hanging. The originals need about a tenth of them."""
+"""After these times a process counts as hanging. The originals need at most a tenth of them."""
 
 OPTIONS: Final = (
     *("-q", "--exitfirst", "--tb=short", "-oeffactor_schedules=20"),

@@ -186,7 +186,8 @@ def test_an_agent_of_a_script_has_one_name_however_it_is_started(
     assert set(printed.split()) == {name}
 
 
-def test_an_agent_of_a_notebook_is_named_after_its_app() -> None:
-    variables: dict[str, Any] = {"__name__": "__main__"}
+@pytest.mark.parametrize("file", [None, "<stdin>"])
+def test_an_agent_of_a_notebook_or_a_pipe_is_named_after_its_app(file: str | None) -> None:
+    variables: dict[str, Any] = {"__name__": "__main__", "__file__": file}
     exec("async def add(stream): ...", variables)  # noqa: S102 - as a notebook does
     assert App("shop").agent()(variables["add"]).name == "shop.add"

@@ -97,5 +97,6 @@ def _response_of(outcome: AgentResponse | BaseException, message: AgentMessage) 
 
 
 async def _report(name: str, error: BaseException) -> None:
+    # Not the key "future": asyncio would enter this task's context a second time.
     context = {"message": f"{name}, failed", "exception": error, "source": asyncio.current_task()}
     asyncio.get_running_loop().call_exception_handler(context)

@@ -444,7 +444,10 @@ class App:
         return define
 
     def _name_of(self, function: Any) -> str:
-        """Return a name for a function that is the same in a script and where that is imported."""
+        """Return a name for a function that is the same in a script and where that is imported.
+
+        A script that is started by its path does not know its package, so its name lacks that part.
+        """
         module = function.__module__
         if module in {"__main__", "__mp_main__"}:  # the second is a child of `multiprocessing`
             # Under a profiler, the module `__main__` is the profiler, and not the script.

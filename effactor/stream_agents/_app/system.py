@@ -145,6 +145,7 @@ class AppSystem:
                 await function()
         except Exception as error:
             message = f"{name} of {self._app!r} failed"
+            # Not the key "future": asyncio would enter this task's context a second time.
             context = {"message": message, "exception": error, "source": asyncio.current_task()}
             asyncio.get_running_loop().call_exception_handler(context)
 
