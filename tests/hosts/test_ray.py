@@ -64,7 +64,6 @@ async def both_workers(workers: ActorRef[object], folder: Path) -> list[asyncio.
     return [*asks]
 
 
-@pytest.mark.timeout(900)
 @pytest.mark.parametrize(
     "arguments",
     [

@@ -141,7 +141,6 @@ def test_an_explored_web_application_has_the_same_report(tmp_path: Path) -> None
         pytest.param("--kind=", marks=pytest.mark.campaign),
     ],
 )
-@pytest.mark.timeout(900)  # its processes share the cores with the other tests
 def test_planted_mistakes_have_the_same_reports(option: str) -> None:
     oracle = Path(__file__).with_name("mistake_oracle.py")
     subprocess.run([sys.executable, oracle, "--installed", "--sample", option], check=True)

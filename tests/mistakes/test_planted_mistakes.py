@@ -54,7 +54,6 @@ def test_the_page_on_tests_lists_each_mistake_that_may_be_silent(row: str) -> No
     assert f"\n| {row} |" in section
 
 
-@pytest.mark.timeout(900)  # its processes share the cores with the other tests
 def test_a_mistake_of_each_kind_is_explained_unless_it_is_known_not_to_be(tmp_path: Path) -> None:
     results = planted(tmp_path, "--sample")
     assert silent_and_not_listed(results) == []

@@ -48,7 +48,6 @@ def collected_by_make(*arguments: str) -> list[str]:
 
 
 @pytest.mark.process
-@pytest.mark.timeout(900)  # it imports all tests three times
 def test_each_test_of_the_gate_is_in_exactly_one_part() -> None:
     unmarked = collected_by_make("test")  # the part `check`
     in_parts = Counter(unmarked)
