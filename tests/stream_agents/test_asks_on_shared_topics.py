@@ -14,6 +14,7 @@ from stream_agents import deployments
 from stream_agents.deployments import Deploy, Deployment, brokers
 from waiting import eventually, until
 
+from effactor.brokers import MemoryBroker
 from effactor.errors import AskTimeout
 from effactor.stream_agents import App, StreamT
 from effactor.topics._codecs import TopicEnvelope
@@ -53,6 +54,37 @@ def test_another_agent_neither_replies_nor_loses_the_event(
         await app.start()
         assert await double.ask(21, timeout=90) == 42
         assert attempts == [21, 21]
+
+    deploy(scenario)
+
+
+def test_every_agent_replies_to_a_forwarded_ask_that_names_no_agent(deploy: Deploy) -> None:
+    async def scenario(deployment: Deployment) -> None:
+        app = deployment.app()
+        amounts = app.topic(f"{app.id}-amounts", value_type=int, partitions=1)
+        checked = app.topic(f"{app.id}-checked", value_type=int, partitions=1)
+        results = app.topic(f"{app.id}-results", value_type=int, partitions=1)
+        replies: set[int] = set()
+
+        @app.agent(checked, name="negate")
+        async def negate(stream: StreamT[int]) -> AsyncIterator[int]:
+            async for amount in stream:
+                yield -amount
+
+        @app.agent(amounts, name="double")
+        async def double(stream: StreamT[int]) -> AsyncIterator[int]:
+            async for amount in stream.through(checked):
+                yield 2 * amount
+
+        @app.agent(results, name="collect")
+        async def collect(stream: StreamT[int]) -> None:
+            async for reply in stream:
+                replies.add(reply)
+
+        await app.start()
+        request = TopicEnvelope(21, "id", reply_to=results.name)  # as Faust asks
+        await app._connected().actor_system.publish(amounts.parts[0], request)
+        await until(lambda: replies == {-21, 42})
 
     deploy(scenario)
 
@@ -131,6 +163,24 @@ async def test_a_timeout_names_the_consumer_group_that_should_have_replied() -> 
         may_continue.set()
 
 
+@pytest.mark.parametrize("sender", ["worker", "client"])
+async def test_an_error_that_an_ask_raises_is_not_logged_as_unseen(
+    caplog: pytest.LogCaptureFixture, sender: str
+) -> None:
+    async def refuse(stream: StreamT[int]) -> None:
+        async for _ in stream:
+            raise KeyError
+
+    broker = MemoryBroker()
+    apps = {name: App("shop", broker=broker) for name in ("worker", "client")}
+    agents = {name: app.agent(name="refuse")(refuse) for name, app in apps.items()}
+    async with apps["worker"]:
+        with pytest.raises(KeyError):
+            await agents[sender].ask(1)
+        await apps["client"].stop()
+    assert "its sender may not see the error" not in caplog.text
+
+
 async def test_an_error_is_logged_with_its_traceback_if_its_ask_has_timed_out(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
@@ -153,9 +203,11 @@ async def test_an_error_is_logged_with_its_traceback_if_its_ask_has_timed_out(
 
 SCRIPT: Final = """
 import multiprocessing
+from unittest.mock import patch
 from effactor.stream_agents import App
 
 @App("shop").agent()
+@patch.dict({})  # a decorator whose wrapper has the global variables of another module
 async def add(stream): ...
 
 print(add.name, flush=True)
@@ -172,6 +224,8 @@ if __name__ == "__main__":
         ("sums.py", "sums.py", "sums.add"),
         ("sums.py", "-m cProfile -o profile sums.py", "sums.add"),
         ("bank/sums.py", "-m bank.sums", "bank.sums.add"),
+        ("bank/__main__.py", "-m bank", "bank.add"),
+        ("bank/__main__.py", "-c __import__('bank.__main__')", "bank.add"),
         ("bücher.py", "bücher.py", "shop.add"),
     ],
 )

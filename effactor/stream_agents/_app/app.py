@@ -448,7 +448,7 @@ class App:
 
         A script that is started by its path does not know its package, so its name lacks that part.
         """
-        module = function.__module__
+        module = function.__module__.removesuffix(".__main__")  # as under `python -m package`
         if module in {"__main__", "__mp_main__"}:  # the second is a child of `multiprocessing`
             # Under a profiler, the module `__main__` is the profiler, and not the script.
             module = name_of_script(getattr(inspect.unwrap(function), "__globals__", {}))
