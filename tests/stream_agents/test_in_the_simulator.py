@@ -6,7 +6,6 @@ import asyncio
 import re
 from collections import Counter
 from collections.abc import AsyncIterator
-from contextlib import suppress
 from datetime import UTC, datetime
 from typing import Any, Final
 
@@ -133,30 +132,6 @@ def test_a_typo_in_a_task_group_fails_the_test_at_its_first_attempt() -> None:
     assert isinstance(simulate(scenario_of(raising([group]))).error, ExceptionGroup)
 
 
-def test_a_typo_in_a_deserializer_fails_the_test() -> None:
-    async def scenario() -> None:
-        app = App("shop")
-        serde = Serde(lambda *_: b"ann", lambda data, _: data.customer)
-        agent = app.agent(app.topic("orders", value_serializer=serde), name="mail")(raising([]))
-        async with app:
-            await agent.cast(Order("ann"))
-            await asyncio.sleep(1)
-
-    assert isinstance(simulate(scenario).error, AttributeError)
-
-
-def test_an_error_of_a_serde_does_not_fail_the_test_if_an_ask_raises_it() -> None:
-    async def scenario() -> None:
-        app = App("shop")
-        serde = Serde(lambda *_: b"ann", lambda data, _: data.customer)
-        agent = app.agent(app.topic("orders", value_serializer=serde), name="mail")(raising([]))
-        async with app:
-            with pytest.raises(MessageDropped, match="customer"):
-                await agent.ask(Order("ann"))
-
-    assert simulate(scenario).ok
-
-
 def test_an_event_that_fails_after_its_reply_is_undone_and_retried() -> None:
     async def scenario() -> None:
         app = App("shop")
@@ -178,45 +153,72 @@ def test_an_event_that_fails_after_its_reply_is_undone_and_retried() -> None:
     assert simulate(scenario).ok
 
 
-def test_an_error_fails_the_test_if_its_ask_has_timed_out() -> None:
-    async def late(orders: StreamT[Order]) -> None:
-        async for _ in orders:
+@pytest.mark.parametrize("place", ["agent", "deserializer"])
+@pytest.mark.parametrize("sender", ["worker", "client"])
+@pytest.mark.parametrize("reply_to", [None, "results"])
+@pytest.mark.parametrize("call", ["send", "ask", "timed-out ask", "cancelled ask"])
+def test_an_error_fails_the_test_unless_an_ask_waits_for_it(
+    place: str, sender: str, reply_to: str | None, call: str
+) -> None:
+    def check(here: str, name: str) -> str:
+        if here == place and name == "bad":
+            raise KeyError(name)
+        return name
+
+    async def mail(names: StreamT[str]) -> None:
+        async for name in names:
             await asyncio.sleep(5)
-            raise KeyError
+            check("agent", name)
 
-    async def scenario() -> None:
-        app = App("shop")
-        agent = app.agent(app.topic("orders", value_type=Order))(late)
-        async with app:
-            with suppress(AskTimeout):
-                await agent.ask(Order("ann"), timeout=1)
-            await asyncio.sleep(10)
-
-    assert isinstance(simulate(scenario).error, KeyError)
-
-
-@pytest.mark.parametrize("is_asked", [True, False])
-def test_the_error_of_a_clients_event_fails_the_test_unless_it_has_asked(is_asked: bool) -> None:
-    async def refuse(orders: StreamT[Order]) -> None:
-        async for _ in orders:
-            raise KeyError
+    def agent_of(app: App) -> Any:
+        serde = Serde(
+            lambda name, _: name.encode(), lambda data, _: check("deserializer", data.decode())
+        )
+        topic = app.topic("names", value_serializer=serde, partitions=1)
+        return app.agent(topic, name="mail", max_attempts=1)(mail)
 
     async def scenario() -> None:
         broker = MemoryBroker()
         worker = App("shop", broker=broker, reply_topics=["results"])
-        worker.agent(name="refuse")(refuse)
-        client = App("shop", broker=broker)
-        agent = client.agent(name="refuse")(refuse)
+        client = App("shop", broker=broker, reply_topics=["results"])
+        agent = {"worker": agent_of(worker), "client": agent_of(client)}[sender]
         async with worker:
-            if is_asked:
-                with pytest.raises(KeyError):
-                    await agent.ask(Order("ann"))
+            await agent.cast("good")  # The bad event waits behind this one for five seconds.
+            if call == "send":
+                await agent.send(value="bad", reply_to=reply_to)
+            elif call == "ask":
+                with pytest.raises(KeyError if place == "agent" else MessageDropped, match="bad"):
+                    await agent.ask("bad", reply_to=reply_to)
+            elif call == "timed-out ask":
+                with pytest.raises(AskTimeout):
+                    await agent.ask("bad", reply_to=reply_to, timeout=1)
             else:
-                await agent.send(value=Order("ann"), reply_to="results")
-            await asyncio.sleep(10)
+                with pytest.raises(TimeoutError):
+                    await asyncio.wait_for(agent.ask("bad", reply_to=reply_to), 1)
+            await asyncio.sleep(20)
             await client.stop()
 
-    assert repr(simulate(scenario).error) == ("None" if is_asked else "KeyError()")
+    assert repr(simulate(scenario).error) == ("None" if call == "ask" else "KeyError('bad')")
+
+
+@pytest.mark.parametrize("asks", [0, 1, 2])
+def test_a_typo_in_a_list_fails_the_test_unless_asks_wait_for_all_its_events(asks: int) -> None:
+    async def mail(orders: StreamT[Order]) -> AsyncIterator[str]:
+        async for listed in orders.batch(2, within=1):
+            if len(listed) == 2:
+                raise NameError
+            yield "sent"
+
+    async def scenario() -> None:
+        app = App("shop", reply_topics=["results"])
+        agent = app.agent(app.topic("orders", value_type=Order, partitions=1))(mail)
+        async with app:
+            for _ in range(2 - asks):
+                await agent.send(value=Order("ann"), reply_to="results")
+            await asyncio.gather(*(agent.ask(Order("bob")) for _ in range(asks)))
+            await asyncio.sleep(10)
+
+    assert repr(simulate(scenario).error) == ("None" if asks == 2 else "NameError()")
 
 
 async def close_a_window(on_window_close: Any) -> None:

@@ -204,8 +204,8 @@ class Attempts:
             # Put back any events that `stream.batch` has collected but not yet delivered.
             consumer.rewind()
         events = consumer.unhandled()
-        asks = list(consumer.asks.waiting.values())
-        is_unheard = not all(self._here.replies.may_be_awaited(ask) for ask in asks)
+        awaited = sum(map(self._here.replies.may_be_awaited, consumer.asks.waiting.values()))
+        is_unheard = awaited < len(events)
         if isinstance(error, StaleStore) or (
             events and not consumer.has_tables_for(events[0].batch)
         ):
@@ -217,7 +217,7 @@ class Attempts:
         elif len(events) > 1 and consumer.handled >= consumer.one_by_one_until:
             text = "%s: %d events failed together, and are tried one by one: %s"
             consumer.system.log.warning(text, self._name, len(events), quoted(error))
-            if len(asks) < len(events):
+            if is_unheard:
                 self._report(error)
             consumer.one_by_one_until = consumer.taken
             consumer.rewind()

@@ -104,12 +104,17 @@ class EventDecoder:
             self.data = message
             return self._deserialize(message, batch.topic, batch._metadata_of(index))
         except Undecodable as error:
-            observer = self._system.stream_observer
-            is_asked = self._asks is not None and number in self._asks.waiting
-            if observer is not None and self._deserialize is not None and not is_asked:
-                name = str(member.rules.group)
-                observer.on_error(name, error.__cause__ or error, is_dead_letter=True)
+            self._report(str(member.rules.group), number, error)
             if self._asks is not None:
                 self._asks.refuse(number, str(error))
             position.dead_letter(message, position.id, str(error), Loss.UNDECODABLE)
             return SKIPPED
+
+    def _report(self, group: str, number: int, error: Undecodable) -> None:
+        """Tell the simulator, if there is one, of a `Serde`'s error that no ask will raise."""
+        observer = self._system.stream_observer
+        if observer is None or self._deserialize is None:
+            return
+        request = None if self._asks is None else self._asks.waiting.get(number)
+        if request is None or not observer.is_awaited(request):
+            observer.on_error(group, error.__cause__ or error, is_dead_letter=True)

@@ -162,6 +162,8 @@ class ReplyTopics:
         # Register the request before sending it, because with the in-memory broker the reply can
         # arrive immediately.
         self._waiting[correlation_id] = ask
+        if self._system.stream_observer is not None:
+            self._system.stream_observer.on_ask(reply_to, correlation_id, ask.reply)
         timer = loop.call_later(timeout, ask.fail, AskTimeout(agent, request.value, timeout))
         try:
             self._send_request(
@@ -197,10 +199,15 @@ class ReplyTopics:
             ask.reply.add_done_callback(lambda _: sending.cancel())
 
     def may_be_awaited(self, request: TopicEnvelope) -> bool:
-        """Return whether an ask waits for the reply here, or another process has asked."""
-        ask = self._waiting.get(request.correlation_id)
-        if ask is not None:
-            return not ask.reply.done()
+        """Return whether an ask may still wait for the reply to *request*.
+
+        The simulator sees all apps, so its answer is exact. A real worker cannot see another
+        process, and assumes that it waits; there the answer only decides what is logged.
+        """
+        if self._system.stream_observer is not None:
+            return self._system.stream_observer.is_awaited(request)
+        if request.correlation_id in self._waiting:
+            return True
         return request.reply_to != self._own_topic and is_reply_topic(request.reply_to)
 
     def send(self, name: str, reply: TopicEnvelope, codec: Codec) -> Task[None] | None:

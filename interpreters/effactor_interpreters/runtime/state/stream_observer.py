@@ -3,7 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Protocol
+from typing import TYPE_CHECKING, Protocol
+
+if TYPE_CHECKING:
+    from asyncio import Future
+
+    from effactor.topics._codecs import TopicEnvelope
 
 
 class StreamObserver(Protocol):
@@ -11,6 +16,13 @@ class StreamObserver(Protocol):
 
     def prepare_send(self, topic: str, value: object) -> Callable[[], None]:
         """Return a function that records the send of *value*, as that value is now."""
+        ...
+
+    def on_ask(self, reply_to: str, correlation_id: str, reply: Future[TopicEnvelope]) -> None:
+        """Record that an ask waits on the topic *reply_to* until *reply* is done."""
+
+    def is_awaited(self, request: TopicEnvelope) -> bool:
+        """Return whether an ask of any app still waits for the reply to *request*."""
         ...
 
     def on_received(self, topic: str, value: object) -> None:

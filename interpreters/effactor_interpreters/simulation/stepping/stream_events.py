@@ -16,6 +16,8 @@ from effactor.topics._codecs import TopicEnvelope
 from effactor_interpreters.simulation.faults.events import LOST_COMMIT
 
 if TYPE_CHECKING:
+    from asyncio import Future
+
     from effactor.faults._fault import Kind
     from effactor_interpreters.simulation.faults.injection import FaultInjector
     from effactor_interpreters.simulation.world.findings import UnreceivedErrors
@@ -40,11 +42,20 @@ class StreamEvents:
         self._participants = participants
         self._record = record
         self._unreceived = unreceived
+        # The reply of each ask, by its reply topic and its correlation id.
+        self._replies: dict[tuple[str, str], Future[TopicEnvelope]] = {}
 
     def prepare_send(self, topic: str, value: object) -> Callable[[], None]:
         event = value.value if isinstance(value, TopicEnvelope) else value
         sender = self._participants.sender()
         return partial(self._record.note, "publish", sender, topic, _copy_of(event))
+
+    def on_ask(self, reply_to: str, correlation_id: str, reply: Future[TopicEnvelope]) -> None:
+        self._replies[reply_to, correlation_id] = reply
+
+    def is_awaited(self, request: TopicEnvelope) -> bool:
+        reply = self._replies.get((request.reply_to, request.correlation_id))
+        return reply is not None and not reply.done()
 
     def on_received(self, topic: str, value: object) -> None:
         self._record.note("tell", topic, self._participants.sender(), _copy_of(value))
