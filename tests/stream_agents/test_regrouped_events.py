@@ -6,9 +6,11 @@ from typing import TYPE_CHECKING, Any
 from uuid import uuid4
 
 import pytest
+from stream_agents import deployments
+from stream_agents.deployments import Deploy, Deployment, brokers
 from waiting import until
 
-from effactor.stream_agents import App, Record, StreamT, tumbling
+from effactor.stream_agents import App, Record, Serde, StreamT, tumbling
 from effactor.stream_agents._loop.routes import Route
 
 if TYPE_CHECKING:
@@ -119,16 +121,119 @@ async def test_through_refuses_a_key_of_bytes_that_would_arrive_as_text() -> Non
             await agent.put(1, key=b"ann")
 
 
-async def test_group_by_of_a_field_forwards_a_tombstone_with_a_key_of_bytes() -> None:
-    class Visit(Record):
-        page: str
+class Visit(Record):
+    page: str
 
+
+@pytest.fixture(params=brokers("kafka"))
+def deploy(request: pytest.FixtureRequest) -> Deploy:
+    return deployments.deploy(request)
+
+
+async def regrouped_keys(
+    app: App, field: str | None, key: object, **options: Any
+) -> tuple[str, str]:
+    """Return the keys of a visit and of a tombstone after `group_by(field)`, or their errors."""
+    visits = app.topic(f"{app.id}-visits", value_type=Visit, partitions=1, **options)
+
+    @app.agent(visits, name="count")
+    async def count(stream: StreamT[Any]) -> AsyncIterator[str]:
+        async for event in stream.group_by(field).events():
+            yield repr(event.key)
+
+    async def outcome(value: Visit | None) -> str:
+        try:
+            return await count.ask(value, key=key, timeout=90)
+        except TypeError as error:
+            return str(error)
+
+    await app.start()
+    return await outcome(Visit("home")), await outcome(None)
+
+
+def serde_of(key: object) -> Serde:
+    return Serde(lambda *_: b"\x00\xff", lambda *_: key)
+
+
+@pytest.mark.parametrize("key", [b"\xff7", Visit("home")], ids=repr)
+def test_group_by_keeps_the_key_of_a_serde_with_its_key_type(deploy: Deploy, key: object) -> None:
+    async def scenario(deployment: Deployment) -> None:
+        keys = await regrouped_keys(
+            deployment.app(), None, key, key_type=type(key), key_serializer=serde_of(key)
+        )
+        assert keys == (repr(key), repr(key))
+
+    deploy(scenario)
+
+
+@pytest.mark.parametrize("key", [b"ann", ("ann", 7), Visit("home")], ids=repr)
+def test_group_by_refuses_the_key_of_a_serde_that_would_arrive_as_text(
+    deploy: Deploy, key: object
+) -> None:
+    async def scenario(deployment: Deployment) -> None:
+        app = deployment.app()
+        for error in await regrouped_keys(app, None, key, key_serializer=serde_of(key)):
+            assert f"topic '{app.id}-visits' with key_type={type(key).__name__}" in error
+
+    deploy(scenario)
+
+
+@pytest.mark.parametrize("key", ["ann", 7])
+def test_group_by_keeps_a_simple_key_of_a_serde_without_a_key_type(
+    deploy: Deploy, key: object
+) -> None:
+    async def scenario(deployment: Deployment) -> None:
+        keys = await regrouped_keys(deployment.app(), None, key, key_serializer=serde_of(key))
+        assert keys == (repr(key), repr(key))
+
+    deploy(scenario)
+
+
+@pytest.mark.parametrize(("key", "text"), [(b"ann", "ann"), (Visit("ann"), '{"page":"ann"}')])
+@pytest.mark.parametrize("has_serde", [False, True])
+def test_group_by_of_a_field_forwards_the_key_of_a_tombstone_as_text(
+    deploy: Deploy, key: object, text: str, has_serde: bool
+) -> None:
+    async def scenario(deployment: Deployment) -> None:
+        options: dict[str, object] = {"key_type": type(key)}
+        if has_serde:
+            options = {"key_serializer": serde_of(key)}
+        keys = await regrouped_keys(deployment.app(), "page", key, **options)
+        assert keys == (repr("home"), repr(text))
+
+    deploy(scenario)
+
+
+def test_group_by_says_what_a_deserializer_must_return_in_place_of_a_dict(deploy: Deploy) -> None:
+    async def scenario(deployment: Deployment) -> None:
+        key = {"page": "home"}
+        app = deployment.app()
+        of_visit, error = await regrouped_keys(app, "page", key, key_serializer=serde_of(key))
+        assert of_visit == repr("home")
+        assert "from_dict=" in error
+
+    deploy(scenario)
+
+
+async def test_group_by_forwards_an_event_without_a_key() -> None:
+    @App("shop").agent(name="copy")
+    async def copy(stream: StreamT[int]) -> AsyncIterator[str]:
+        async for event in stream.group_by().events():
+            yield repr(event.key)
+
+    async with copy.test_context() as agent:
+        assert await agent.put(1) == "None"
+
+
+async def test_through_keeps_a_dict_as_the_key_if_its_topic_has_a_serde() -> None:
     app = App("shop")
+    key = {"page": "home"}
+    checked = app.topic("checked", key_serializer=serde_of(key))
 
-    @app.agent(app.topic("visits", key_type=bytes, value_type=Visit), name="count")
-    async def count(stream: StreamT[Visit]) -> AsyncIterator[str]:
-        async for key, visit in stream.group_by("page").items():
-            yield f"{key} {visit}"
+    @app.agent(app.topic("visits", key_serializer=serde_of(key)), name="copy")
+    async def copy(stream: StreamT[int]) -> AsyncIterator[str]:
+        async for event in stream.through(checked).events():
+            yield repr(event.key)
 
-    async with count.test_context() as agent:
-        assert await agent.put(None, key=b"ann") == "ann None"
+    async with copy.test_context() as agent:
+        assert await agent.put(1, key=key) == repr(key)

@@ -55,6 +55,9 @@ class OutgoingEvent(NamedTuple):
 SAME_KEY: Final = object()
 """A key function returns this sentinel to keep the event's existing key."""
 
+TOMBSTONE_KEY: Final = object()
+"""Like `SAME_KEY`, but the key may become text, because it stands in for the value of a field."""
+
 
 def same_key(_value: object) -> object:
     """Keep the event's existing key. This is the default key function."""
@@ -70,4 +73,4 @@ def key_function(key: Callable[[Any], object] | Key) -> Callable[[Any], object]:
     function = field_getter("group_by", "key", cast("Field", key))
     if not isinstance(key, str):
         return function
-    return lambda value: SAME_KEY if value is None else function(value)
+    return lambda value: TOMBSTONE_KEY if value is None else function(value)

@@ -18,9 +18,14 @@ from effactor.programs._program import Pure
 from effactor.programs._structure import slotted
 from effactor.programs._type_hints import format_type
 from effactor.stream_agents._records.decoding import SKIPPED, EventDecoder
-from effactor.stream_agents._records.keys import ANY_BYTES, event_key_from, key_text
+from effactor.stream_agents._records.keys import ANY_BYTES, event_key_from, is_key_type, key_text
 from effactor.stream_agents._records.models import Record
-from effactor.stream_agents._records.outgoing import SAME_KEY, IncomingEvent, OutgoingEvent
+from effactor.stream_agents._records.outgoing import (
+    SAME_KEY,
+    TOMBSTONE_KEY,
+    IncomingEvent,
+    OutgoingEvent,
+)
 from effactor.stream_agents._records.replies import OpenAsks, with_envelope_support
 from effactor.stream_agents._records.serdes import FieldFormat, Serde
 from effactor.streams._concurrent import merge_runs
@@ -273,13 +278,15 @@ class AppTopic(Generic[V]):
     ) -> OutgoingEvent:
         """Build the record that `group_by` or `through` forwards from *source* to this topic.
 
-        *new_key* is the event's new key, or `SAME_KEY` to keep its existing key.
+        *new_key* is the event's new key, or `SAME_KEY` or `TOMBSTONE_KEY` to keep its existing key.
         """
         key = new_key
-        if new_key is SAME_KEY:
+        if new_key is SAME_KEY or new_key is TOMBSTONE_KEY:
             # Decode the key and encode it again. Producers may write equal keys differently, as
             # Faust does with models, and equal keys must meet in one partition.
             key = source._key_from(event.key)
+            if self.parts[0].source:
+                source._check_key_for_group_by(key, may_become_text=new_key is TOMBSTONE_KEY)
         elif isinstance(new_key, bytes):
             raise TypeError(f"group_by: the key {quoted(key)} is bytes; return key.decode()")
         if self._subject_topic and self._has_serde:
@@ -290,6 +297,24 @@ class AppTopic(Generic[V]):
         if event.value is not None:
             self._typed._key_of(event.value)  # raises if the value has the wrong type
         return self._serialized(event.value, key, None, event.metadata)
+
+    def _check_key_for_group_by(self, key: object, *, may_become_text: bool) -> None:
+        """Refuse a key of this topic that a repartition topic would not return as it is.
+
+        A repartition topic has no `Serde` for keys, so only `key_type` can restore their class.
+        """
+        if key is None or isinstance(key, str | int):
+            return
+        if not isinstance(key, bytes) and not is_key_type(type(key)):
+            raise TypeError(
+                f"group_by: let the key_serializer of {self._where} return a string, an integer, "
+                f"bytes, a tuple or a model, for example with from_dict=; got {quoted(key)}"
+            )
+        if self._key_type is None and not may_become_text:
+            raise TypeError(
+                f"group_by: declare {self._where} with key_type={type(key).__name__}, because its "
+                f"key {quoted(key)} would arrive as text"
+            )
 
     def _check_for_other_programs(self, value: object) -> None:
         """Refuse a value that only effactor would read correctly, by the header with its type."""
