@@ -17,12 +17,6 @@ _WARN_AFTER: Final = 5.0
 """How many seconds a message may be held before we log a warning."""
 
 
-def settle(future: asyncio.Future[None]) -> None:
-    """Resolve *future*, unless it is already done or cancelled."""
-    if not future.done():
-        future.set_result(None)
-
-
 class HeldMessages:
     """Queues messages while the engine is not running, each as a callback that releases it.
 
@@ -74,7 +68,8 @@ class HeldMessages:
 
     def _wake(self, turn: asyncio.Future[None]) -> None:
         self.woken.add(turn)
-        settle(turn)
+        if not turn.done():
+            turn.set_result(None)
 
     def _warn(self, log: Logger) -> None:
         if not self._has_warned:

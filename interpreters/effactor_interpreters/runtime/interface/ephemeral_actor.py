@@ -10,7 +10,7 @@ from effactor_interpreters.runtime.asking.reply_consumers import ask_stream, cal
 from effactor_interpreters.runtime.lifecycle.join import join, when_stopped
 from effactor_interpreters.runtime.lifecycle.start_and_stop import stop_cell
 from effactor_interpreters.runtime.state.mailbox import stopped_error
-from effactor_interpreters.runtime.state.replies import START_OF, Wait, outcome
+from effactor_interpreters.runtime.state.replies import START_OF, Wait, outcome, reject, settle
 from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
@@ -118,14 +118,12 @@ class EphemeralActor:
             self.answer = ask_stream(cell, request, inf, ahead, None, follows=with_events)
         except Exception as error:
             for waiter in waiters:
-                if not waiter.done():  # it may have been cancelled
-                    waiter.set_exception(error)
+                reject(waiter, error)
             raise
         finally:
             self._start_waiters = None
             for waiter in waiters:
-                if not waiter.done():
-                    waiter.set_result(None)
+                settle(waiter)
 
     async def wait_for_start(self) -> None:
         """Wait for a running call of `start`, if any. If that call fails, raise the same error."""
@@ -164,8 +162,7 @@ class EphemeralActor:
         If `start` is still waiting to create it, make `start` fail.
         """
         self._is_interrupted = True
-        if self._name_waiter is not None and not self._name_waiter.done():
-            self._name_waiter.set_result(None)
+        settle(self._name_waiter)
         self.stop("now")
 
     def stop_threadsafe(self) -> None:

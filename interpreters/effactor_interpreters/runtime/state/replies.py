@@ -305,9 +305,9 @@ def settle(reply: Reply | None, value: object = None) -> None:
         reply.set_result(value)
 
 
-def reject(reply: Reply, error: BaseException) -> None:
+def reject(reply: Reply | None, error: BaseException) -> None:
     """Settle *reply* with *error*, if somebody is still waiting for it."""
-    if not reply.done():
+    if reply is not None and not reply.done():
         reply.set_exception(error)
 
 

@@ -26,6 +26,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from effactor._internal.private_names import Defined, PrivateNames, Used
+from effactor_interpreters.runtime.state.replies import reject, settle
 from effactor_interpreters.simulation.drivers.pools import Foreign, PerRun
 from effactor_interpreters.simulation.drivers.sqlite_locks import expectation, note_release
 from effactor_interpreters.simulation.sandbox.threads.calls import SimulatedPool
@@ -72,9 +73,7 @@ class _CallQueue:
         *real_queue* is the work queue of the connection's existing thread, or None if there is no
         such thread.
         """
-        threads = current_threads.get()
-        assert threads is not None
-        self._threads = threads
+        self._threads = current_threads.require()
         self._connections = connections
         self._connection = connection
         self._database: sqlite3.Connection | None = connection._connection
@@ -83,7 +82,7 @@ class _CallQueue:
         self._pool = SimulatedPool("aiosqlite", 1, keeps_thread=True)
         if connections.record.has_ended:
             return
-        threads.pools[self] = self._pool
+        self._threads.pools[self] = self._pool
         connections.before_end.append(self._end)
         if self._is_from_outside:
             connections.has_lasting_data = True
@@ -110,9 +109,9 @@ class _CallQueue:
         try:
             result = function()
         except BaseException as error:
-            self._threads.send(partial(_set_exception, future, error))
+            self._threads.send(partial(reject, future, error))
         else:
-            self._threads.send(partial(_set_result, future, result))
+            self._threads.send(partial(settle, future, result))
             if isinstance(result, sqlite3.Connection):
                 self._database = result
         if self._database is not None:
@@ -134,16 +133,6 @@ class _CallQueue:
                 self._database.rollback()
             if not self._is_from_outside:
                 self._database.close()
-
-
-def _set_result(future: asyncio.Future[object] | None, result: object) -> None:
-    if future is not None and not future.done():
-        future.set_result(result)
-
-
-def _set_exception(future: asyncio.Future[object] | None, error: BaseException) -> None:
-    if future is not None and not future.done():
-        future.set_exception(error)
 
 
 def install(patches: Patches, aiosqlite: Foreign) -> None:

@@ -262,8 +262,7 @@ class _RelayedOperation:
         self.result: object = None
         self._psycopg = psycopg
         self._operation = operation
-        connections = current_connections.get()
-        assert connections is not None
+        connections = current_connections.require()
         self._relays = connections.state(_Relays)
         self._relay = None if fd is None else self._relays.of(fd)
 

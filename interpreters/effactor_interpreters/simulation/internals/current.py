@@ -46,6 +46,12 @@ class Current(Generic[T]):
             return self._parts[-1]
         return None
 
+    def require(self) -> T:
+        """Like `get`, for code that only runs inside a simulation."""
+        part = self.get()
+        assert part is not None
+        return part
+
     def latest(self) -> T | None:
         """Return the innermost simulation's component, even if called from another thread."""
         return self._parts[-1] if self._parts else None

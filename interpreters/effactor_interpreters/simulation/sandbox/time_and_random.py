@@ -310,8 +310,7 @@ def _uuid1(
     # The field widths are from RFC 9562, 5.1.
     node = draw(48) | _MULTICAST if node is None else node
     clock_seq = draw(14) if clock_seq is None else clock_seq
-    clocks = current_clocks.get()
-    assert clocks is not None
+    clocks = current_clocks.require()
     ticks = clocks.wall_nanoseconds() // 100 + _GREGORIAN
     moment = ticks & 0xFFFFFFFF, (ticks >> 32) & 0xFFFF, (ticks >> 48) & 0x0FFF
     return uuid.UUID(fields=(*moment, (clock_seq >> 8) & 0x3F, clock_seq & 0xFF, node), version=1)

@@ -44,7 +44,7 @@ from effactor_interpreters.simulation.events.events import (
 )
 from effactor_interpreters.simulation.scenario.run import has_passed
 from effactor_interpreters.simulation.shrinking.shrink import same_failure
-from effactor_interpreters.simulation.stepping.simulated_world import current_world
+from effactor_interpreters.simulation.stepping.simulated_world import running_world
 from effactor_interpreters.simulation.workflows.swaps import Swap, deciding_swap
 
 if TYPE_CHECKING:
@@ -126,8 +126,7 @@ class _Timeline:
         raise NotImplementedError
 
     def __call__(self, position: int, options: Sequence[SimulatedEvent]) -> int:
-        world = current_world.latest()
-        assert world is not None
+        world = running_world()
         self.now = world.virtual_clock.nanoseconds
         offered = [self._timed(event) for event in options]
         names = [each.name for each in offered]

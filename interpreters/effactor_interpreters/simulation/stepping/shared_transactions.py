@@ -119,8 +119,7 @@ class SimulatedPostgres(SimulatedDatabase):
         Raises:
             ValueError: If *connection* has no open transaction in one of the `servers` databases.
         """
-        connections = current_connections.get()
-        assert connections is not None
+        connections = current_connections.require()
         waiting = connections.state(_WaitingCalls)
         number = str(next(waiting.numbers))
         on_server = partial(connection.run, DEFAULT_SCHEMA)

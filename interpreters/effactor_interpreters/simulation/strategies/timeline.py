@@ -29,7 +29,7 @@ from effactor_interpreters.simulation.events.events import (
 )
 from effactor_interpreters.simulation.events.replica_paths import unique_path
 from effactor_interpreters.simulation.events.turns import Turn
-from effactor_interpreters.simulation.stepping.simulated_world import current_world
+from effactor_interpreters.simulation.stepping.simulated_world import running_world
 from effactor_interpreters.simulation.workflows.tracking import type_of
 
 if TYPE_CHECKING:
@@ -37,7 +37,6 @@ if TYPE_CHECKING:
 
     from effactor_interpreters.simulation.events.events import SimulatedEvent
     from effactor_interpreters.simulation.events.timers import TimerKind
-    from effactor_interpreters.simulation.stepping.simulated_world import SimulatedWorld
 
 _FEWEST_TICKS: Final = 3
 """How often something must happen before we consider it periodic."""
@@ -94,13 +93,6 @@ class TimelineEntry(NamedTuple):
     cause: int
     is_choice: bool
     can_be_slow: bool
-
-
-def running_world() -> SimulatedWorld:
-    """Return the world that has called a chooser."""
-    world = current_world.latest()
-    assert world is not None
-    return world
 
 
 def sender_of(event: SimulatedEvent) -> str:

@@ -40,7 +40,7 @@ from effactor_interpreters.simulation.events.replica_paths import unique_path
 from effactor_interpreters.simulation.events.turns import Turn
 from effactor_interpreters.simulation.events.wake_ups import WakeUp
 from effactor_interpreters.simulation.sandbox.sockets import Packet
-from effactor_interpreters.simulation.stepping.simulated_world import current_world
+from effactor_interpreters.simulation.stepping.simulated_world import running_world
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -121,9 +121,7 @@ class Lineages:
 
         We look it up lazily, because it does not exist yet when this object is created.
         """
-        world = current_world.latest()
-        assert world is not None
-        return world
+        return running_world()
 
     def origin_of(self, event: SimulatedEvent) -> Origin:
         """Return the program, task or thread to which *event* belongs.

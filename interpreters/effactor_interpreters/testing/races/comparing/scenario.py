@@ -63,8 +63,7 @@ returns.
 def _set_clock(sim: Simulation, variant: int) -> None:
     if variant:
         sim.advance(variant * _TIME_STEP)
-    connections = current_connections.get()
-    assert connections is not None
+    connections = current_connections.require()
     if connections.has_reset:
         # Advance the clock a little on each read. Two real requests never see the same time, and a
         # service may rely on that, for example with a unique timestamp. The step differs between
@@ -97,8 +96,7 @@ class _UsedDatabases:
     """
 
     def __init__(self, databases: Databases, variant: int) -> None:
-        connections = current_connections.get()
-        assert connections is not None
+        connections = current_connections.require()
         self.has_blocked_loop = False
         self._connections = connections
         self._databases = databases
@@ -297,8 +295,7 @@ class RaceScenario:
             )
             for index in group
         }
-        participants = current_participants.get()
-        assert participants is not None
+        participants = current_participants.require()
         for index in group:
             participants.clients.name_request(f"/{NAMES[index]}")
         return {index: await task for index, task in tasks.items()}

@@ -130,8 +130,7 @@ class StatementOwners:
 
     def on_turn(self, turn: Turn) -> None:
         """Record a statement. The sender must still be waiting, because we inspect its stack."""
-        world = current_world.get()
-        assert world is not None
+        world = current_world.require()
         stack = task_stack(world, turn.request.sender) + thread_stack(world, turn.request.sender)
         has_begun = turn.operation in self._at_endpoint
         self._statements.append(
@@ -177,8 +176,7 @@ class StatementOwners:
 
         That differs from the order in which they were sent if a statement had to wait for a lock.
         """
-        world = current_world.get()
-        assert world is not None
+        world = current_world.require()
         positions = [each.position for each in self._statements]
         for position, entry in enumerate(world.record.entries):
             if entry.subject is RESUMED:

@@ -246,8 +246,7 @@ class PairRuns:
         self.scenario: RaceScenario = RaceScenario(operations, databases, setup=self._set_up)
 
     def _set_up(self, _sim: Simulation) -> None:
-        world = current_world.get()
-        assert world is not None
+        world = current_world.require()
         # Let the requests start and signal durable runs in the real Postgres, as in their test.
         world.reaches_servers = True
         RUN_STATE.workers = TwoWorkers(world, self._memory) if self._has_two_workers else None
