@@ -15,6 +15,8 @@ import pytest
 from effort import SEED, scaled
 from simulation.runtime import stream_agents, topics
 from simulation.runtime.campaign import SCENARIOS, Scenario, campaign, with_workload
+from simulation.runtime.invariants import no_timer_is_left
+from simulation.runtime.lives import a_long_queue
 from simulation.runtime.play import Play
 
 from effactor.interpreters import Simulation, replay, simulate
@@ -113,6 +115,23 @@ def test_every_invariant_holds_in(scenario: Scenario) -> None:
     assert report.failure is None, report.explain()
     never = [name for name in wanted if not report.seen[name]]
     assert not never, f"{scenario.__name__} never met {never} in {dict(report.seen)}"
+
+
+@pytest.mark.search
+def test_a_timer_is_not_left_if_a_ready_callback_cancels_it() -> None:
+    """In this workload the scenario can end before the done callback of its last ask has run."""
+    report = campaign(a_long_queue, 10, first=122003)
+    assert report.failure is None, report.explain()
+
+
+@pytest.mark.parametrize("seconds", [0, 5])
+def test_a_forgotten_timer_is_left_even_if_it_is_already_due(seconds: float) -> None:
+    async def scenario(sim: Simulation) -> None:
+        play = Play(sim, 0)
+        play.world.call_later(seconds, lambda: None, "forgotten")
+        no_timer_is_left(play)
+
+    assert "no timers left" in str(simulate(scenario).error)
 
 
 @pytest.mark.search
