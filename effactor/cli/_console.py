@@ -5,18 +5,19 @@
 
 from __future__ import annotations
 
+import json
 import logging
 import os
 import sys
 from collections.abc import Callable, Generator
 from contextlib import contextmanager, redirect_stdout, suppress
-from typing import TYPE_CHECKING, Final, TextIO, cast
+from typing import TYPE_CHECKING, Any, Final, TextIO, cast
 
 import click
 from typing_extensions import override
 
 from effactor._internal.arguments import is_missing_extra
-from effactor._internal.quoting import printable
+from effactor._internal.quoting import one_line, printable
 
 if TYPE_CHECKING:
     from rich.console import RenderableType
@@ -163,6 +164,16 @@ def document(content: str) -> None:
     """Print machine-readable output, such as YAML, to stdout. It is always encoded as UTF-8."""
     _reconfigure(encoding="utf-8")
     print_program_result(content)
+
+
+def print_dead_letters(rows: list[dict[str, Any]], template: str, *, as_json: bool) -> None:
+    """Print dead letters as JSON, or one on each line, with its fields filled into *template*."""
+    if as_json:
+        document(json.dumps(rows))
+    elif rows:
+        document("\n".join(one_line(template.format(**row), MAX_LINE_WIDTH) for row in rows))
+    else:
+        document("no dead letters")
 
 
 def _write(content: str) -> None:

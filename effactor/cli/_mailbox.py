@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 import asyncio
-import json
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Any, Final, Literal
 
 import click
 
-from effactor._internal.quoting import one_line, quoted
-from effactor.cli._console import MAX_LINE_WIDTH, WrongInput, document
+from effactor._internal.quoting import quoted
+from effactor.cli._console import WrongInput, print_dead_letters
 from effactor.errors import ServerFull
 from effactor_interpreters.redis.connection import Connection, settings_of
 from effactor_interpreters.redis.dead_letters import DeadLetters
@@ -78,14 +77,8 @@ def _process(action: _Action, key: str, ids: tuple[str, ...], redis: str, *, as_
         entries = asyncio.run(_apply(action, connection, key, ids))
     except (OSError, ValueError, ServerFull) as error:
         raise WrongInput(str(error)) from None
-    rows = [_row(entry) for entry in entries]
-    if as_json:
-        document(json.dumps(rows))
-    elif rows:
-        template = "{time:.19}  {id}  {reason}  {type} {message}"
-        document("\n".join(one_line(template.format(**row), MAX_LINE_WIDTH) for row in rows))
-    else:
-        document("no dead letters")
+    template = "{time:.19}  {id}  {reason}  {type} {message}"
+    print_dead_letters([_row(entry) for entry in entries], template, as_json=as_json)
 
 
 async def _apply(

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import json
 from collections.abc import Awaitable, Callable, Sequence
 from pathlib import Path
 from typing import Any, Final, Literal
@@ -14,11 +13,7 @@ import effactor.cli._console as console
 from effactor import brokers
 from effactor._internal.quoting import one_line
 from effactor._internal.typevars import T
-from effactor.cli._console import (
-    MAX_LINE_WIDTH,
-    WrongInput,
-    document,
-)
+from effactor.cli._console import MAX_LINE_WIDTH, WrongInput, document, print_dead_letters
 from effactor.topics._broker import Broker, StoredDeadLetter, check_not_redis
 
 _SERVER_OPTIONS: Final = (
@@ -139,14 +134,8 @@ def _process_dead_letters(
                 return await broker.drop(dead_letter)
 
     _ask_server(process, **server)
-    rows = [_row(dead_letter) for dead_letter in processed]
-    if as_json:
-        document(json.dumps(rows))
-    elif rows:
-        template = "{time:.19}  {id}  {group}  key={key!r}  {reason}  {type} {message}"
-        document("\n".join(one_line(template.format(**row), MAX_LINE_WIDTH) for row in rows))
-    else:
-        document("no dead letters")
+    template = "{time:.19}  {id}  {group}  key={key!r}  {reason}  {type} {message}"
+    print_dead_letters([_row(each) for each in processed], template, as_json=as_json)
     if refusals:
         raise WrongInput(one_line(f"{len(refusals)} left: {refusals[0]}", MAX_LINE_WIDTH))
 
