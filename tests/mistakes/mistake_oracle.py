@@ -315,7 +315,9 @@ def main() -> None:
         results.append(result)
         if result.outcome in {"silent", "misleading"}:
             untested = "" if result.is_tested else " (no test runs this line)"
-            print(f"{result.outcome}: {result.kind}: {result.place}: {result.code}{untested}")
+            hangs = "" if result.evidence else " (pytest has not ended in time)"
+            line = f"{result.outcome}: {result.kind}: {result.place}: {result.code}"
+            print(f"{line}{untested}{hangs}")
             if options.output:
                 print(result.evidence, end="\n\n")
     print_table(results)

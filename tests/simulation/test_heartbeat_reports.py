@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import math
 import re
 import time
 from dataclasses import replace
@@ -17,6 +18,7 @@ from effactor.interpreters import Simulation, SimulationFailure, explore, replay
 from effactor_interpreters.simulation.reports.facts import RacingPoints
 from effactor_interpreters.simulation.reports.failure_page import compare_runs
 from effactor_interpreters.simulation.reports.ticks import heartbeats_of
+from effactor_interpreters.simulation.shrinking import racers as racer_search
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -317,6 +319,70 @@ def test_a_heartbeat_counts_as_one_workflow_however_often_it_ticks() -> None:
 
     text = failure_of(scenario, max_delay=0).explain(200)
     assert "the timing of 2 more workflows does not matter" in text  # add#3 and the heartbeat
+
+
+def test_the_analysis_of_a_plain_bug_takes_no_reruns_for_each_tick() -> None:
+    def runs_for(ticks: int) -> int:
+        runs: list[Simulation] = []
+
+        def always_fails(sim: Simulation) -> None:
+            runs.append(sim)
+            sim.spawn(Manager, "manager")
+            sim.spawn(partial(Node, "once", 1), "node")
+            sim.advance(ticks + 0.5)
+            raise ValueError
+
+        failure_of(always_fails, max_delay=0)
+        return len(runs)
+
+    assert runs_for(60) == runs_for(20)
+
+
+class Ticker(Actor[str]):
+    """Sends the number of each tick to two listeners."""
+
+    ticks = 0
+
+    def on_started(self) -> None:
+        self.context.every(1, "tick")
+
+    async def on_receive(self, message: str) -> None:
+        self.ticks += 1
+        await self.tell(ActorRef[int].at("/left"), self.ticks)
+        await self.tell(ActorRef[int].at("/right"), self.ticks)
+
+
+def race_in_twelfth_tick(winner: str) -> Callable[[Simulation], None]:
+    def expect_the_winner(sim: Simulation) -> None:
+        arrivals: list[str] = []
+
+        class Listener(Actor[int]):
+            def on_receive(self, message: int) -> None:
+                if message == 12:
+                    arrivals.append(self.context.self_ref.name)
+
+        sim.spawn(Listener, "left")
+        sim.spawn(Listener, "right")
+        sim.spawn(Ticker, "ticker")
+        sim.advance(15.5)
+        assert arrivals[0] == winner
+
+    return expect_the_winner
+
+
+@pytest.mark.parametrize(
+    "scenario",
+    [race_in_twelfth_tick("left"), race_in_twelfth_tick("right"), removal("every", 12)],
+    ids=["left", "right", "removal"],
+)
+def test_moving_repeated_tells_together_hides_no_race(
+    scenario: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    # The experiments with single events would explain these races before any tell is moved.
+    monkeypatch.setattr(racer_search, "find_overtaking", lambda *_: None)
+    together = failure_of(scenario, max_delay=0).explain(200)
+    monkeypatch.setattr(racer_search, "_MIN_REPEATED_TELLS", math.inf)
+    assert together == failure_of(scenario, max_delay=0).explain(200)
 
 
 def test_sleeps_that_stand_for_latency_are_no_heartbeat() -> None:

@@ -43,6 +43,7 @@ from effactor.traces._record import TraceRecord, on_replica
 from effactor_interpreters.fibers.parallel import branch_in
 from effactor_interpreters.fibers.phrases import phrase
 from effactor_interpreters.fibers.synchronous import SECOND
+from effactor_interpreters.simulation.choices.script import unnumbered
 from effactor_interpreters.simulation.events.events import SCENARIO, mention, short
 from effactor_interpreters.simulation.events.replica_paths import shown_replica, unique_path
 from effactor_interpreters.simulation.events.timers import is_timeout
@@ -91,6 +92,9 @@ _MAX_POSTPONED: Final = 6
 """How many workflows we try postponing, at most, to find the steps that race. This also limits how
 many timeouts we try leaving out.
 """
+
+_MIN_REPEATED_TELLS: Final = 10
+"""From this number on, we first try to clear a timer's tells to one actor together."""
 
 _ENDS_OF_WAITS: Final = frozenset(("begin", "reply", "timer", "wake", "io", "sleep"))
 _STARTS: Final = frozenset(("spawn", "start", "started"))
@@ -411,7 +415,8 @@ class _Experiments:
 
     def _find_cause(self) -> Explanation | None:
         self._drop_unneeded_timeouts(self._order)
-        for workflow in self._workflows:
+        self._clear_repeated_tells()
+        for workflow in self._involved():
             self._run_alone(workflow)
         if self._unrelated:
             # A workflow may turn out to be unrelated only after we have ruled out another one.
@@ -457,6 +462,20 @@ class _Experiments:
         self._failing = failing
         self._order = failing.tracker.order_of_effects()
 
+    def _clear_repeated_tells(self) -> None:
+        """Move all tells that a timer's ticks send to one actor together, and clear them at once.
+
+        An actor that fails on its own timer, and sets it again when it restarts, ticks 100 times
+        before the run settles. Two reruns for each tick would delay the report of a plain bug.
+        """
+        series: defaultdict[Workflow, set[Workflow]] = defaultdict(set)
+        for workflow in self._workflows:
+            if workflow[:1] in self._original.tracker.lineages.timers:
+                series[workflow[0], *map(unnumbered, workflow[1:])].add(workflow)
+        for tells in series.values():
+            if len(tells) >= _MIN_REPEATED_TELLS and all(map(self._fails, self._run_apart(tells))):
+                self._unrelated |= tells
+
     def _separate_timers_from_sleeps(self) -> None:
         """Check the actors' timers again, with the unrelated workflows at the end.
 
@@ -496,16 +515,20 @@ class _Experiments:
     def _fails(self, experiment: _TrackedRun) -> bool:
         return same_failure(experiment.run, self._original.run)
 
+    def _run_apart(self, workflows: Container[Workflow]) -> tuple[_TrackedRun, _TrackedRun]:
+        """Run *workflows* once after all other workflows, and once before them."""
+        own = [point for point in self._order if point.workflow in workflows]
+        others = [point for point in self._order if point.workflow not in workflows]
+        return self._run_in_order([*others, *own]), self._run_in_order([*own, *others])
+
     def _run_alone(self, workflow: Workflow) -> None:
         """Find out whether the failure depends on when *workflow* runs.
 
         We run it once after all other workflows, and once before them. If one of these orders still
         fails, later experiments start from that order.
         """
-        own = [point for point in self._order if point.workflow == workflow]
         others = [point for point in self._order if point.workflow != workflow]
-        as_last = self._run_in_order([*others, *own])
-        as_first = self._run_in_order([*own, *others])
+        as_last, as_first = self._run_apart({workflow})
         self._one_way.pop(workflow, None)
         if self._fails(as_last) and self._fails(as_first):
             self._unrelated.add(workflow)
