@@ -25,6 +25,7 @@ from operator import is_
 from types import CellType, FunctionType, ModuleType, SimpleNamespace
 from typing import Any, Final, TypeAlias
 
+from effactor._internal.quoting import class_of
 from effactor_interpreters.fibers.user_code import is_user_file
 from effactor_interpreters.simulation.exploration.trials import without_gc
 
@@ -70,7 +71,7 @@ def _holders_of_user() -> list[_Holder]:
     pending: list[_Holder] = [vars(each) for each in modules.values()]
     classes: set[int] = set()
     for each in _all_objects():
-        kind = _class_of(each)
+        kind = class_of(each)  # `isinstance` would evaluate a lazy object
         if kind is FunctionType and each.__module__ in modules:
             pending += [*(each.__closure__ or ()), each.__defaults__]
         elif issubclass(kind, type) and _has_variables(each, modules):
@@ -86,7 +87,7 @@ def _holders_of_user() -> list[_Holder]:
     while pending or of_libraries:
         is_in_library |= not pending
         each = (pending or of_libraries).pop()
-        kind = _class_of(each)
+        kind = class_of(each)
         if id(each) in seen:
             continue
         seen.add(id(each))
@@ -115,7 +116,7 @@ def _results_cached_by(function: object) -> list[object]:
     """List what a cached function refers to, without its dicts, which we must not refill."""
     results: list[object] = []
     for each in gc.get_referents(function):
-        results += each.values() if _class_of(each) is dict else [each]
+        results += each.values() if class_of(each) is dict else [each]
     return results
 
 
@@ -124,11 +125,6 @@ def _is_class_of_library(kind: type) -> bool:
     if issubclass(kind, type | ModuleType | FunctionType):
         return False
     return not str(kind.__module__).startswith("effactor")
-
-
-def _class_of(value: object) -> type[object]:
-    """Return an object's real class. `isinstance` would evaluate a lazy object."""
-    return type(value)
 
 
 def _all_objects() -> list[Any]:
@@ -166,7 +162,7 @@ def _contents_of(holder: _Holder) -> _Contents:
 
 
 def _refill(holder: _Holder, contents: _Contents) -> None:
-    kind = _class_of(holder)
+    kind = class_of(holder)
     if kind is CellType and contents:
         holder.cell_contents = contents[0]
     elif kind is CellType:
