@@ -224,6 +224,8 @@ class Oracle:
 
     def result_of(self, mutant: Mutant) -> Result:
         session = run_pytest(mutant.files)
+        if session.status < 0:  # such as SIGXCPU or SIGALRM, at the limits of time
+            print(f"{signal.Signals(-session.status).name} has ended pytest: {mutant.kind.name}")
         assert "NameError" not in session.output, "the mistake needs an import"
         outcome: Outcome
         if not session.is_green:
@@ -315,9 +317,7 @@ def main() -> None:
         results.append(result)
         if result.outcome in {"silent", "misleading"}:
             untested = "" if result.is_tested else " (no test runs this line)"
-            hangs = "" if result.evidence else " (pytest has not ended in time)"
-            line = f"{result.outcome}: {result.kind}: {result.place}: {result.code}"
-            print(f"{line}{untested}{hangs}")
+            print(f"{result.outcome}: {result.kind}: {result.place}: {result.code}{untested}")
             if options.output:
                 print(result.evidence, end="\n\n")
     print_table(results)

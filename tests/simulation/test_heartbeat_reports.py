@@ -321,15 +321,28 @@ def test_a_heartbeat_counts_as_one_workflow_however_often_it_ticks() -> None:
     assert "the timing of 2 more workflows does not matter" in text  # add#3 and the heartbeat
 
 
-def test_the_analysis_of_a_plain_bug_takes_no_reruns_for_each_tick() -> None:
+class FailingOnItsTimer(Actor[str]):
+    """Sets its timer again after each restart."""
+
+    def on_started(self) -> None:
+        self.context.schedule_once(60, "close")
+
+    def on_receive(self, message: str) -> None:
+        raise AttributeError
+
+
+@pytest.mark.parametrize(
+    "actor", [FailingOnItsTimer, partial(Node, "every", 60)], ids=["restarts", "heartbeat"]
+)
+def test_the_analysis_of_a_plain_bug_takes_no_reruns_for_each_tick(actor: Any) -> None:
     def runs_for(ticks: int) -> int:
         runs: list[Simulation] = []
 
         def always_fails(sim: Simulation) -> None:
             runs.append(sim)
             sim.spawn(Manager, "manager")
-            sim.spawn(partial(Node, "once", 1), "node")
-            sim.advance(ticks + 0.5)
+            sim.spawn(actor, "node")
+            sim.advance(60 * ticks + 1)
             raise ValueError
 
         failure_of(always_fails, max_delay=0)
@@ -338,51 +351,79 @@ def test_the_analysis_of_a_plain_bug_takes_no_reruns_for_each_tick() -> None:
     assert runs_for(60) == runs_for(20)
 
 
-class Ticker(Actor[str]):
-    """Sends the number of each tick to two listeners."""
+class Total(Actor[int | None]):
+    total = 0
 
-    ticks = 0
-
-    def on_started(self) -> None:
-        self.context.every(1, "tick")
-
-    async def on_receive(self, message: str) -> None:
-        self.ticks += 1
-        await self.tell(ActorRef[int].at("/left"), self.ticks)
-        await self.tell(ActorRef[int].at("/right"), self.ticks)
+    def on_receive(self, message: int | None) -> int:
+        self.total = self.total if message is None else message
+        return self.total
 
 
-def race_in_twelfth_tick(winner: str) -> Callable[[Simulation], None]:
-    def expect_the_winner(sim: Simulation) -> None:
-        arrivals: list[str] = []
+def lost_update_in_last_tick(ticks: int, tasks: int) -> Callable[[Simulation], None]:
+    """Each tick starts some tasks. Those of the last tick add to a total, and race."""
 
-        class Listener(Actor[int]):
-            def on_receive(self, message: int) -> None:
-                if message == 12:
-                    arrivals.append(self.context.self_ref.name)
+    class Job(Actor[str]):
+        tick = 0
 
-        sim.spawn(Listener, "left")
-        sim.spawn(Listener, "right")
-        sim.spawn(Ticker, "ticker")
-        sim.advance(15.5)
-        assert arrivals[0] == winner
+        def on_started(self) -> None:
+            self.context.every(1, "tick")
 
-    return expect_the_winner
+        async def on_receive(self, message: str) -> None:
+            self.tick += 1
+            await asyncio.gather(*(self.add() for _ in range(tasks)))
+
+        async def add(self) -> None:
+            total = ActorRef[int | None].at("/total")
+            seen = await self.ask(total, None)
+            if self.tick == ticks:
+                await self.ask(total, seen + 1)
+
+    def count_all(sim: Simulation) -> None:
+        total = sim.spawn(Total, "total")
+        sim.spawn(Job, "job")
+        sim.advance(ticks + 0.5)
+        assert sim.actor(total).total == tasks
+
+    return count_all
 
 
-@pytest.mark.parametrize(
-    "scenario",
-    [race_in_twelfth_tick("left"), race_in_twelfth_tick("right"), removal("every", 12)],
-    ids=["left", "right", "removal"],
-)
-def test_moving_repeated_tells_together_hides_no_race(
+def expect_the_second_write_last(sim: Simulation) -> None:
+    """Each tick has two writers, and the test fails if the first of them comes last."""
+    total = sim.spawn(Total, "total")
+
+    class Job(Actor[str]):
+        def on_started(self) -> None:
+            self.context.every(1, "tick")
+
+        async def on_receive(self, message: str) -> None:
+            await asyncio.gather(self.write(1), self.write(2))
+
+        async def write(self, value: int) -> None:
+            await self.ask(total, value)
+
+    sim.spawn(Job, "job")
+    sim.advance(12.5)
+    assert sim.actor(total).total == 2
+
+
+RACES_AMONG_TICKS = {
+    "many tasks of one tick": lost_update_in_last_tick(1, 10),
+    "two tasks of each tick": lost_update_in_last_tick(12, 2),
+    "a race that fails in one order": expect_the_second_write_last,
+    "a tick and a program": removal("every", 12),
+}
+
+
+@pytest.mark.parametrize("scenario", RACES_AMONG_TICKS.values(), ids=RACES_AMONG_TICKS)
+def test_moving_what_many_ticks_cause_together_hides_no_race(
     scenario: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    # The experiments with single events would explain these races before any tell is moved.
+    # The experiments with single events might explain these races before any workflow is moved.
     monkeypatch.setattr(racer_search, "find_overtaking", lambda *_: None)
-    together = failure_of(scenario, max_delay=0).explain(200)
-    monkeypatch.setattr(racer_search, "_MIN_REPEATED_TELLS", math.inf)
-    assert together == failure_of(scenario, max_delay=0).explain(200)
+    together = failure_of(scenario, max_delay=0)._details.race
+    monkeypatch.setattr(racer_search, "_MIN_SERIES", math.inf)
+    assert together
+    assert together == failure_of(scenario, max_delay=0)._details.race
 
 
 def test_sleeps_that_stand_for_latency_are_no_heartbeat() -> None:

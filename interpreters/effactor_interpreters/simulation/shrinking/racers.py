@@ -8,7 +8,7 @@ in other orders.
 2. Each workflow runs alone after all the others, and then before them. If the test fails both ways,
    the workflow is *unrelated*. If it fails one way, the workflow is a *precondition*. The remaining
    workflows are the *racing* workflows. A workflow stays where it was moved, so if ten workflows
-   have the same race, two of them remain.
+   have the same race, two of them remain. What a timer's many ticks cause is first moved together.
 3. We leave out each remaining timeout in turn, to find those without which the test passes.
 4. Each racing workflow is moved towards the end, and `deciding_swap` finds the swap that makes the
    test pass.
@@ -34,7 +34,7 @@ import gc
 from collections import Counter, defaultdict
 from contextlib import suppress
 from dataclasses import replace
-from itertools import chain, islice, permutations, takewhile
+from itertools import chain, islice, permutations, takewhile, zip_longest
 from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, TypeAlias
 
 from effactor._internal.canonical import canonical
@@ -43,7 +43,6 @@ from effactor.traces._record import TraceRecord, on_replica
 from effactor_interpreters.fibers.parallel import branch_in
 from effactor_interpreters.fibers.phrases import phrase
 from effactor_interpreters.fibers.synchronous import SECOND
-from effactor_interpreters.simulation.choices.script import unnumbered
 from effactor_interpreters.simulation.events.events import SCENARIO, mention, short
 from effactor_interpreters.simulation.events.replica_paths import shown_replica, unique_path
 from effactor_interpreters.simulation.events.timers import is_timeout
@@ -93,8 +92,8 @@ _MAX_POSTPONED: Final = 6
 many timeouts we try leaving out.
 """
 
-_MIN_REPEATED_TELLS: Final = 10
-"""From this number on, we first try to clear a timer's tells to one actor together."""
+_MIN_SERIES: Final = 10
+"""How many ticks must each cause a workflow before we try to move these workflows together."""
 
 _ENDS_OF_WAITS: Final = frozenset(("begin", "reply", "timer", "wake", "io", "sleep"))
 _STARTS: Final = frozenset(("spawn", "start", "started"))
@@ -133,6 +132,11 @@ class _TrackedRun(NamedTuple):
     def workflows(self) -> list[Workflow]:
         """Return the workflows that have taken a step, in starting order and without the test."""
         return [each for each in routes_of(self.tracker.points) if each != TEST]
+
+    def workflows_in(self, records: Iterable[TraceRecord]) -> list[Workflow]:
+        """Return the distinct workflows to which *records* belong, in their order."""
+        points = (self.tracker.point_of_record(record.step) for record in records)
+        return list(dict.fromkeys(point.workflow for point in points))
 
     def names_of(self, workflows: Container[Workflow]) -> tuple[str, ...]:
         """Return the distinct names of *workflows*, in starting order."""
@@ -415,7 +419,7 @@ class _Experiments:
 
     def _find_cause(self) -> Explanation | None:
         self._drop_unneeded_timeouts(self._order)
-        self._clear_repeated_tells()
+        self._rule_out_series_of_ticks()
         for workflow in self._involved():
             self._run_alone(workflow)
         if self._unrelated:
@@ -462,19 +466,22 @@ class _Experiments:
         self._failing = failing
         self._order = failing.tracker.order_of_effects()
 
-    def _clear_repeated_tells(self) -> None:
-        """Move all tells that a timer's ticks send to one actor together, and clear them at once.
+    def _rule_out_series_of_ticks(self) -> None:
+        """Count a *series* as unrelated if the test fails wherever we move it as a whole.
 
-        An actor that fails on its own timer, and sets it again when it restarts, ticks 100 times
+        A series has one workflow from each tick of an actor's timer, such as each tick's first
+        tell. An actor that fails on its timer, and sets it again when it restarts, ticks 100 times
         before the run settles. Two reruns for each tick would delay the report of a plain bug.
+
+        A series keeps its inner order, so these reruns cannot show a race within it. Therefore the
+        workflows of one tick go to different series. `overtaking` finds the races between ticks.
         """
-        series: defaultdict[Workflow, set[Workflow]] = defaultdict(set)
-        for workflow in self._workflows:
-            if workflow[:1] in self._original.tracker.lineages.timers:
-                series[workflow[0], *map(unnumbered, workflow[1:])].add(workflow)
-        for tells in series.values():
-            if len(tells) >= _MIN_REPEATED_TELLS and all(map(self._fails, self._run_apart(tells))):
-                self._unrelated |= tells
+        timers = self._original.tracker.lineages.timers
+        for heartbeat in heartbeats_of(self._original.run.recorded):
+            for counterparts in zip_longest(*map(self._original.workflows_in, heartbeat.ticks)):
+                series = {each for each in counterparts if each and each[:1] in timers}
+                if len(series) >= _MIN_SERIES and all(map(self._fails, self._run_apart(series))):
+                    self._unrelated |= series
 
     def _separate_timers_from_sleeps(self) -> None:
         """Check the actors' timers again, with the unrelated workflows at the end.
