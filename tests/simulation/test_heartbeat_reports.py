@@ -406,7 +406,36 @@ def expect_the_second_write_last(sim: Simulation) -> None:
     assert sim.actor(total).total == 2
 
 
+def expect_the_middle_write_last(sim: Simulation) -> None:
+    """Each tick starts a worker. All workers wake at the same time, and three of them write."""
+    total = sim.spawn(Total, "total")
+
+    class Worker(Actor[int]):
+        async def on_receive(self, message: int) -> None:
+            await asyncio.sleep(13 - message)
+            if message in (3, 5, 8):
+                await self.ask(total, message)
+
+    workers = [sim.spawn(Worker, f"worker-{tick}") for tick in range(1, 13)]
+
+    class Job(Actor[str]):
+        tick = 0
+
+        def on_started(self) -> None:
+            self.context.every(1, "tick")
+
+        async def on_receive(self, message: str) -> None:
+            self.tick += 1
+            if self.tick <= len(workers):
+                await self.tell(workers[self.tick - 1], self.tick)
+
+    sim.spawn(Job, "job")
+    sim.advance(13.5)
+    assert sim.actor(total).total == 5
+
+
 RACES_AMONG_TICKS = {
+    "ticks whose work overlaps": expect_the_middle_write_last,
     "many tasks of one tick": lost_update_in_last_tick(1, 10),
     "two tasks of each tick": lost_update_in_last_tick(12, 2),
     "a race that fails in one order": expect_the_second_write_last,

@@ -34,7 +34,7 @@ import gc
 from collections import Counter, defaultdict
 from contextlib import suppress
 from dataclasses import replace
-from itertools import chain, islice, permutations, takewhile, zip_longest
+from itertools import chain, groupby, islice, permutations, takewhile, zip_longest
 from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, TypeAlias
 
 from effactor._internal.canonical import canonical
@@ -137,6 +137,11 @@ class _TrackedRun(NamedTuple):
         """Return the distinct workflows to which *records* belong, in their order."""
         points = (self.tracker.point_of_record(record.step) for record in records)
         return list(dict.fromkeys(point.workflow for point in points))
+
+    def ran_in_sequence(self, workflows: list[Workflow]) -> bool:
+        """Return whether *workflows* ran in this order, and none of them overlapped another."""
+        steps = (point.workflow for point in self.tracker.points if point.workflow in workflows)
+        return [workflow for workflow, _ in groupby(steps)] == workflows
 
     def names_of(self, workflows: Container[Workflow]) -> tuple[str, ...]:
         """Return the distinct names of *workflows*, in starting order."""
@@ -474,14 +479,16 @@ class _Experiments:
         before the run settles. Two reruns for each tick would delay the report of a plain bug.
 
         A series keeps its inner order, so these reruns cannot show a race within it. Therefore the
-        workflows of one tick go to different series. `overtaking` finds the races between ticks.
+        workflows of one tick go to different series. And we move a series only if its workflows ran
+        one after another, in the order of their ticks. Otherwise they may have raced.
         """
         timers = self._original.tracker.lineages.timers
         for heartbeat in heartbeats_of(self._original.run.recorded):
             for counterparts in zip_longest(*map(self._original.workflows_in, heartbeat.ticks)):
-                series = {each for each in counterparts if each and each[:1] in timers}
-                if len(series) >= _MIN_SERIES and all(map(self._fails, self._run_apart(series))):
-                    self._unrelated |= series
+                series = [each for each in counterparts if each and each[:1] in timers]
+                is_routine = len(series) >= _MIN_SERIES and self._original.ran_in_sequence(series)
+                if is_routine and all(map(self._fails, self._run_apart(series))):
+                    self._unrelated.update(series)
 
     def _separate_timers_from_sleeps(self) -> None:
         """Check the actors' timers again, with the unrelated workflows at the end.
