@@ -20,13 +20,14 @@ from effactor.actors._message import PLAIN_REPLY_TYPES
 from effactor.programs._step_keys import new_attempt
 from effactor_interpreters.fibers.outcomes import Marker
 from effactor_interpreters.runtime.handling.handler_calls import call_handler, finish_work
+from effactor_interpreters.runtime.handling.task_calls import as_coroutine
 from effactor_interpreters.runtime.state.envelope import MessageEnvelope
 from effactor_interpreters.runtime.state.handler_outcomes import COROUTINE, WORK
 from effactor_interpreters.runtime.state.replies import Wait, settle, wait_for
 from effactor_interpreters.runtime.turns.current_task import Steps, coroutine
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
+    from collections.abc import Callable
 
     from effactor.actors._envelope import Middleware, Next
 
@@ -62,11 +63,7 @@ def call_middleware(
             f"{type(middleware).__name__}.on_receive must be an `async def` method, but it "
             f"returned {quoted(result)}, which cannot be awaited"
         )
-    return _awaited(result)
-
-
-async def _awaited(awaitable: Awaitable[object]) -> object:
-    return await awaitable
+    return as_coroutine(result)
 
 
 def _with_argument_checks(call: Callable[[MessageEnvelope, object], object]) -> Next:

@@ -110,7 +110,7 @@ def await_in_task(
         # `create_task` accepts only coroutines, so wrap other awaitables. Do not wrap a coroutine:
         # if the wrapper were cancelled before starting, Python would warn that the inner coroutine
         # was never awaited.
-        work = awaitable if iscoroutine(awaitable) else _await(awaitable)
+        work = awaitable if iscoroutine(awaitable) else as_coroutine(awaitable)
         system = fiber.owner.system
         task = call_within(system, system.loop.create_task, work)
     waiting = TaskCall(fiber, operation, task, call)
@@ -118,5 +118,6 @@ def await_in_task(
     return fiber.wait(waiting)
 
 
-async def _await(awaitable: Awaitable[object]) -> object:
+async def as_coroutine(awaitable: Awaitable[object]) -> object:
+    """Wrap any awaitable, for code that accepts only a coroutine."""
     return await awaitable

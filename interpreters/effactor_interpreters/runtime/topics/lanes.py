@@ -20,6 +20,8 @@ from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, TypeAlias, final
 
+from effactor.topics._broker import discard_outputs
+
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
 
@@ -35,12 +37,6 @@ _LeaseId: TypeAlias = tuple[int, int]
 
 def _lease_id(batch: Batch) -> _LeaseId:
     return batch.partition, batch.lease
-
-
-def _discard(outputs: Sequence[Output]) -> None:
-    """Notify the code that produced *outputs* that they will not be stored."""
-    for output in outputs:
-        output.done(False)  # noqa: FBT003 - the signature of `Output.done`
 
 
 @dataclass(eq=False, slots=True)
@@ -153,7 +149,7 @@ class Lanes:
     def drop(self, lease_id: _LeaseId) -> None:
         """Forget a lease, and discard its unacknowledged messages."""
         for message in self.leases.pop(lease_id).unacknowledged:
-            _discard(message.outputs or ())
+            discard_outputs(message.outputs or ())
 
 
 @final
@@ -191,7 +187,7 @@ class Lane:
         message = self.held[position]
         lease = shared.leases.get(lease_id)
         if lease is None:
-            _discard(outputs)
+            discard_outputs(outputs)
         elif handled:
             message.outputs = outputs
             if lease.in_progress.get(message.key) is message:
@@ -203,7 +199,7 @@ class Lane:
             # The message has not been handled yet, so *outputs* can only be an update of its
             # attempt counter. Discard that update: brokers count attempts only for the oldest
             # unacknowledged message, and this message is not the oldest.
-            _discard(outputs)
+            discard_outputs(outputs)
             shared.acknowledge_handled(lease_id, [])
         if handled or lease_id not in shared.leases:
             del self.held[position]

@@ -114,7 +114,7 @@ def _complete(threads: SimulatedThreads, future: Future[object], set_outcome: Jo
     except BaseException as error:
         # The future catches and logs any `Exception` from its callbacks, so we only see errors such
         # as `SystemExit`.
-        threads.send(partial(_raise, error))
+        threads.send(partial(reraise, error))
     else:
         # Queue a no-op as the thread's last action. The scheduler assumes that the last action
         # delivers the thread's result, and postpones it to a later event. Without the no-op, it
@@ -122,7 +122,8 @@ def _complete(threads: SimulatedThreads, future: Future[object], set_outcome: Jo
         threads.send(lambda: None)
 
 
-def _raise(error: BaseException) -> NoReturn:
+def reraise(error: BaseException) -> NoReturn:
+    """Raise *error*. A thread sends this action to let an error escape from the loop."""
     raise error
 
 

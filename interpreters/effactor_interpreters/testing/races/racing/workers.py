@@ -25,7 +25,7 @@ import sys
 from contextlib import contextmanager
 from functools import partial
 from itertools import groupby
-from typing import TYPE_CHECKING, Any, Final, NoReturn
+from typing import TYPE_CHECKING, Any, Final
 
 from effactor_interpreters.fibers.source_lines import frames_of
 from effactor_interpreters.fibers.user_code import is_user_file
@@ -33,6 +33,7 @@ from effactor_interpreters.runtime.turns.current_task import current_tasks
 from effactor_interpreters.simulation.internals.asyncio_internals import switch_loop
 from effactor_interpreters.simulation.internals.handles import SimulatedHandle
 from effactor_interpreters.simulation.sandbox.threads.calls import SimulatedPool
+from effactor_interpreters.simulation.sandbox.threads.pools import reraise
 from effactor_interpreters.testing.races.comparing.serial_outcomes import NAMES
 
 if TYPE_CHECKING:
@@ -103,7 +104,7 @@ class TwoWorkers:
         try:
             step.run()
         except BaseException as error:  # such as `SystemExit`, which a task lets through
-            self._threads.send(partial(_raise, error))
+            self._threads.send(partial(reraise, error))
         self.has_waited_for_lock |= _awaits_lock_of_user(task)
 
     @contextmanager
@@ -129,10 +130,6 @@ class TwoWorkers:
 
 def _request_of(path: str) -> str:
     return path.split("/")[1]
-
-
-def _raise(error: BaseException) -> NoReturn:
-    raise error
 
 
 def _awaits_lock_of_user(task: asyncio.Task[Any]) -> bool:
