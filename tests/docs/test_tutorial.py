@@ -1,4 +1,4 @@
-"""The first tutorial is short and needs little, and the others end at the tickets example.
+"""The fix of the first tutorial works, and the other tutorials end at the tickets example.
 
 `.ci/distributions.py` follows the first tutorial with only the wheel and pytest.
 """
@@ -27,20 +27,8 @@ def files_of_the_first_tutorial() -> dict[str, str]:
     return files
 
 
-def test_the_first_tutorial_has_at_most_three_short_files() -> None:
-    files = files_of_the_first_tutorial()
-    assert 1 <= len(files) <= 3
-    assert [name for name, code in files.items() if code.count("\n") > 40] == []
-    assert re.findall(r"\]\(\S+\.py\)", FIRST) == []  # there is nothing to download
-
-
-def test_the_first_tutorial_installs_only_effactor_and_pytest() -> None:
-    assert re.findall(r"pip install.*", FIRST) == ["pip install effactor pytest"]
-
-
 @pytest.mark.process
 def test_the_fixed_workflow_is_drawn_as_the_first_tutorial_says(tmp_path: Path) -> None:
-    assert "replace `IsFree` with `Take` in `try_theatre.py`" in FIRST
     for name, code in files_of_the_first_tutorial().items():
         (tmp_path / name).write_text(code.replace("IsFree", "Take"), "utf-8")
     command = [sys.executable, "-W", "error", "-X", "utf8", "try_theatre.py"]

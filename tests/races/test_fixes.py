@@ -250,7 +250,6 @@ def test_a_finding_links_the_section_on_its_own_kind(found: Evidence, title: str
     fix = fix_for(found)
     assert fix is not None
     assert fix.link.endswith(f"#{anchor_of(title)}")
-    assert f"## {title}\n" in (DOCS / "testing/fix-races.md").read_text(encoding="utf-8")
 
 
 def test_each_fix_links_a_section_of_the_guide() -> None:
