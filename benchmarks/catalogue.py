@@ -43,7 +43,6 @@ MODULES: Final = {
     "django": "in_django",
     "stacks": "stacks",
     "databases": "databases",
-    "races": "races",
     "tables": "tables",
     "kafka": "on_kafka",
 }

@@ -47,7 +47,7 @@ PARTS: Final = {
             "tests/replicas",
             "tests/storage",
         ),
-        servers=("postgres", "pgbouncer", "redis-server", "bench-setup", "prefect"),
+        servers=("postgres", "pgbouncer", "redis-server", "bench-setup"),
     ),
     "streams": Part(
         folders=(

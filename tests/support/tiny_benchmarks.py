@@ -42,7 +42,6 @@ COMMANDS: Final = {
         "benchmarks.databases --tiny --part fixes",
         "benchmarks.stacks --tiny --part stacks",
     ],
-    "races": _topics("races"),
     "streams": _topics("topics streams processes"),
     "stream_agents": _topics("kafka tables"),
     "hosts": _topics("hosts"),

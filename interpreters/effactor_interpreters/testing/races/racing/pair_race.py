@@ -18,7 +18,7 @@ Invariants:
   run.
 * If a task sends a statement with a blocking driver, the pair is searched with two workers.
 
-Rejected: always forking for each run. With Prefect's server, that takes three times as long.
+Rejected: always forking for each run. With a large application, that took three times as long.
 """
 
 from __future__ import annotations
