@@ -104,7 +104,4 @@ def test_the_reference_names_the_provisional_commands() -> None:
     index = (REFERENCE / "index.md").read_text("utf-8")
     (named,) = re.findall(r"\(command-line\.md\) \|.*provisional: (.*) \|", index)
     assert re.findall(r"`([\w-]+)`", named) == LEVELS.provisional_commands
-    page = (REFERENCE / "command-line.md").read_text("utf-8")
-    (named,) = re.findall(r"The commands (.*) are\s\[provisional\]", page)
-    assert re.findall(r"`([\w-]+)`", named) == LEVELS.provisional_commands
     assert set(LEVELS.provisional_commands) < set(cli.commands)

@@ -42,6 +42,8 @@ class Levels(NamedTuple):
     stable_modules: list[str]
     provisional_modules: list[str]
     provisional_commands: list[str]
+    provisional_pytest_options: list[str]
+    provisional_command_options: list[str]
     stable_names: list[str]
     provisional_names: list[str]
     provisional_members: dict[str, list[str]]
@@ -288,9 +290,13 @@ def _plugin() -> Iterator[str]:
     options.add_races_option(parser, ["--races"])
     server_options.add_server_options(parser)
     for call in parser.getgroup().addoption.call_args_list:
+        if call.args[0] in LEVELS.provisional_pytest_options:
+            continue
         shown = [key for key in ("action", "nargs", "default") if key in call.kwargs]
         yield " ".join(["option", *call.args, *(f"{key}={call.kwargs[key]}" for key in shown)])
     for call in parser.addini.call_args_list:
+        if call.args[0] in LEVELS.provisional_pytest_options:
+            continue
         yield f"setting {call.args[0]}: {call.kwargs.get('type', 'string')}"
     config = Mock()
     plugin.pytest_configure(config)
@@ -306,6 +312,8 @@ def _plugin() -> Iterator[str]:
 def _command(path: str, command: click.Command) -> Iterator[str]:
     yield path
     for parameter in command.params:
+        if f"{path} {parameter.opts[0]}" in LEVELS.provisional_command_options:
+            continue
         facts = parameter.to_info_dict()
         words = [*parameter.opts, *parameter.secondary_opts]
         words += [key for key in ("required", "multiple", "is_flag") if facts.get(key)]
