@@ -78,7 +78,8 @@ def lazy_module(name: str) -> object:
         else:
             topics = lazy_module("effactor.topics")
 
-    The module is imported when someone evaluates the annotation. Use the proxy for nothing else.
+    The module is imported when someone evaluates the annotation. To call a function of such a
+    module, import it in the calling function, unless that function is too frequent for an import.
     """
     return _LazyModule(name)
 
@@ -100,7 +101,9 @@ class _LazyModule:
             # The optional package is not installed, so return a placeholder class. It has the real
             # class's name, so that signatures in the docs look the same.
             return type(attribute, (NotInstalled,), {"__module__": self._name})
-        return getattr(module, attribute)
+        value = getattr(module, attribute)
+        setattr(self, attribute, value)  # so that the next use does not come here
+        return value
 
 
 class NotInstalled:

@@ -29,8 +29,7 @@ stop policies, and the operations of programs on them. An `ActorSystem` runs the
 # * `_message`: `Message`, and which failures it declares; `Priority`; `Terminated`
 # * `_undeclared`: recognizes unexpected failures, which make a durable run stuck
 # * `_envelope`: `Envelope`, `SendOptions`, `CancellationToken`, and the base class `Middleware`
-# * `_ref`: `ActorRef` with its equality, hash and pickle; refs without a system; `Ask`, `Tell`,
-#   `Stop`
+# * `_ref`: `ActorRef` with its equality, hash and pickle; refs without a system
 # * `_addresses`: parses the address of an actor in another process, such as `redis://host/key`
 # * `_virtual`: the id and path of a virtual actor, `virtual`, and the interface of registry stores
 # * `_mailboxes`: the kinds of mailboxes, their options and defaults, such as capacity and overflow
@@ -41,7 +40,7 @@ stop policies, and the operations of programs on them. An `ActorSystem` runs the
 #   class's defaults
 # * `_checks`: checks of refs, send options, stop modes and the target of `spawn`; valid actor names
 # * `_pool`: `pool`, the description of several workers with one mailbox
-# * `_ask_tell_stop`: `free_ask`, `free_tell` and `free_stop`
+# * `_ask_tell_stop`: `free_ask`, `free_tell` and `free_stop`, and the values that they return
 # * `_spawn_join_watch`, `_stash_and_become`, `_timers`: the other operations on actors, such as
 #   `free_spawn`, `free_watch`, `free_lookup`, `stash` and `schedule_once`
 # * `_streamed_replies`: `free_ask_stream`; how many items a handler may produce in advance
@@ -50,7 +49,15 @@ stop policies, and the operations of programs on them. An `ActorSystem` runs the
 # * `_errors`: the errors of asks, names, refs and channels, and `Deadlock`
 
 from effactor.actors._actor import Actor, ActorContext
-from effactor.actors._ask_tell_stop import AskEphemeral, free_ask, free_stop, free_tell
+from effactor.actors._ask_tell_stop import (
+    Ask,
+    AskEphemeral,
+    Stop,
+    Tell,
+    free_ask,
+    free_stop,
+    free_tell,
+)
 from effactor.actors._context import Cancellable
 from effactor.actors._envelope import (
     CancellationToken,
@@ -66,8 +73,9 @@ from effactor.actors._mailbox_order_and_overflow import Full, Inbox, Overflow, Q
 from effactor.actors._mailboxes import FastMailbox, Mailbox, MemoryMailbox, Order, ThreadedMailbox
 from effactor.actors._message import Message, Priority, Terminated
 from effactor.actors._pool import Pool, pool
-from effactor.actors._ref import ActorRef, Ask, Join, ReplyIterator, Stop, Tell
+from effactor.actors._ref import ActorRef, ReplyIterator
 from effactor.actors._spawn_join_watch import (
+    Join,
     Lookup,
     Self,
     Spawn,

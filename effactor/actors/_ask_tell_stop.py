@@ -1,4 +1,8 @@
-"""The three basic operations on an actor: `free_ask`, `free_tell` and `free_stop`."""
+"""The three basic operations on an actor: `free_ask`, `free_tell` and `free_stop`.
+
+Each function checks its arguments, and returns a plain value: an `Ask`, a `Tell` or a `Stop`.
+Nothing is sent until an interpreter finds that value in a program.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +20,7 @@ from effactor.actors._checks import check_options, check_stop_mode, is_callable,
 from effactor.actors._envelope import Asking, SendOptions
 from effactor.actors._errors import AskFailed
 from effactor.actors._message import Query
-from effactor.actors._ref import ActorRef, Ask, Stop, Tell
+from effactor.actors._ref import ActorRef, HowToStop
 from effactor.programs._operation import Operation, R_co
 from effactor.programs._program import Program
 
@@ -27,6 +31,30 @@ if TYPE_CHECKING:
     from effactor.actors._task import Task, TaskResult
 else:
     actors = lazy_module("effactor.actors")
+
+
+@final
+@structure.slotted
+class Ask(Operation[R_co, E_co]):
+    """Send a message to an actor and return its reply.
+
+    `free_ask` creates it for a ref.
+
+    Attributes:
+        ref: The actor.
+        message: The message.
+        time_limit: Seconds to wait for the reply. None uses the system's default timeout.
+        options: Headers, priority and the like, or None.
+    """
+
+    ref: ActorRef[Any]
+    message: Any
+    time_limit: float | None  # named `time_limit` to avoid a clash with `Program.timeout()`
+    options: SendOptions | None = None
+
+    @override
+    def describe(self) -> str:
+        return f"ask {self.ref.path} {quoted(self.message)}"
 
 
 @final
@@ -118,6 +146,28 @@ def free_ask(
     return Ask(target, message, timeout, options)
 
 
+@final
+@structure.slotted
+class Tell(Operation[None]):
+    """Send a message to an actor.
+
+    `free_tell` creates it.
+
+    Attributes:
+        ref: The actor.
+        message: The message.
+        options: Headers, priority and the like, or None.
+    """
+
+    ref: ActorRef[Any]
+    message: Any
+    options: SendOptions | None = None
+
+    @override
+    def describe(self) -> str:
+        return f"tell {self.ref.path} {quoted(self.message)}"
+
+
 def free_tell(
     ref: ActorRef[M], /, message: M, *, options: SendOptions | None = None
 ) -> Program[None]:
@@ -138,6 +188,28 @@ def free_tell(
     if options is not None:
         check_options("free_tell", options)
     return Tell(ref, message, options)
+
+
+@final
+@structure.slotted
+class Stop(Operation[None]):
+    """Stop an actor.
+
+    `free_stop` creates it.
+
+    Attributes:
+        ref: The actor.
+        mode: `"graceful"`, `"after_current"` or `"now"`.
+    """
+
+    ref: ActorRef[Any]
+    mode: HowToStop
+
+    @override
+    def describe(self) -> str:
+        if self.mode == "graceful":
+            return f"stop {self.ref.path}"
+        return f"stop {self.ref.path} ({self.mode})"
 
 
 def free_stop(

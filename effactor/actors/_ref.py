@@ -11,54 +11,43 @@ Invariants:
   it. A ref from `ActorRef.at` or from a pickle has the binding `Unbound`, and works only in
   programs. A virtual actor's ref has `UnboundVirtual`, which looks for a system on each use.
 * The hash is the same in every process, so that a set of refs has the same order in a replay.
-* On an instance, `ask`, `tell` and `tell_nowait` are the binding's own methods. `__getattr__`
-  caches each in a slot on first use. The definitions in the class below only provide types and
-  documentation, and never run. So argument checks belong in the binding.
-* A runtime that changes a ref's binding, or the binding's class, must call `clear_cached_methods`.
 
-Rejected:
-
-* Ordinary delegating methods for these three: the extra call makes an ask or a tell 20% slower.
-  The other methods are called rarely enough to delegate in the ordinary way.
-* Filling the slots in `__init__`: every spawn would create three bound methods, used or not.
-* Slots alone: a class cannot have a slot and a method with the same name, so `help` and
-  autospecced mocks would not see the methods. The metaclass makes them visible.
+Rejected: letting a ref hand out the binding's own `ask` and `tell`, through a metaclass and slots.
+That saved 6 to 9 % of an ask, but the methods that a reader found here never ran.
 """
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine
-from contextlib import suppress
-from functools import partial
-from types import MethodType
+from collections.abc import AsyncIterator, Awaitable, Coroutine
 from typing import TYPE_CHECKING, Any, Generic, Literal, Never, Protocol, Self, final, overload
 from zlib import crc32
 
 from typing_extensions import TypeVar, Unpack, override
 
-import effactor.programs._structure as structure
 from effactor._internal import defaults
 from effactor._internal.arguments import Duration, checked_timeout, count
 from effactor._internal.lazy import lazy_module
 from effactor._internal.quoting import quoted
-from effactor._internal.typevars import E, E_co, In, Out, R, T, T_co
+from effactor._internal.typevars import E, In, Out, R, T, T_co
 from effactor.actors._addresses import remote_address
-from effactor.actors._checks import check_options, check_stop_mode
+from effactor.actors._checks import check_options
 from effactor.actors._envelope import Asking, SendOptions, Streaming
 from effactor.actors._errors import AskFailed, UnboundRef
 from effactor.actors._message import Query
-from effactor.programs._operation import Operation, R_co
 from effactor.programs._program import Program
 
 if TYPE_CHECKING:
     from concurrent import futures
 
+    import effactor.actors._ask_tell_stop as ask_tell_stop
     from effactor import actors
     from effactor.actors._task import Assignment, Task, TaskResult
     from effactor.actors._task_events import StreamItem
 else:
     futures = lazy_module("concurrent.futures")
     actors = lazy_module("effactor.actors")
+    # That module imports this one. An import in each method would slow `ref.free_ask` by a third.
+    ask_tell_stop = lazy_module("effactor.actors._ask_tell_stop")
 
 M_contra = TypeVar("M_contra", contravariant=True, default=Any)
 
@@ -130,39 +119,8 @@ class Binding(Protocol):
     def is_alive(self) -> bool: ...
 
 
-_CACHED_METHODS = ("ask", "tell", "tell_nowait")
-"""The names of the `ActorRef` methods that a ref takes directly from the runtime's object for the
-actor, as bound methods. They are called so often that we avoid the cost of a wrapper.
-"""
-
-
-class _RefType(type):
-    """A metaclass that turns the methods `ask`, `tell` and `tell_nowait` into slots.
-
-    Each slot caches the bound method of the ref's runtime object, because a wrapper method would
-    make asks and tells 20% slower. The original methods stay visible on the class, for `help`,
-    `inspect` and `unittest.mock`.
-    """
-
-    def __new__(
-        cls, name: str, bases: tuple[type[Any], ...], namespace: dict[str, Any]
-    ) -> _RefType:
-        for method_name in _CACHED_METHODS:
-            method = namespace.pop(method_name)
-            # Keep the original method available as `ActorRef.ask` and so on, for `help` and mocks.
-            # A property on the metaclass does that without affecting lookups on instances.
-            setattr(cls, method_name, property(partial(_bind_to_dummy_ref, method)))
-        namespace["__slots__"] += _CACHED_METHODS
-        return super().__new__(cls, name, bases, namespace)
-
-
-def _bind_to_dummy_ref(method: Callable[..., Any], _cls: type[Any]) -> MethodType:
-    """Bind *method* to a dummy ref, so that `help` and mocks see a signature without `self`."""
-    return MethodType(method, _restore("/", None))
-
-
 @final
-class ActorRef(Generic[M_contra], metaclass=_RefType):
+class ActorRef(Generic[M_contra]):
     """The address of an actor that receives messages of type `M`.
 
     Refs can be compared, hashed and pickled. Two refs are equal if path and incarnation are equal.
@@ -211,18 +169,6 @@ class ActorRef(Generic[M_contra], metaclass=_RefType):
                 f"ActorRef.at: path must look like '/inventory' or '/shop/till', got {quoted(path)}"
             )
         return cls(path, None, _unbound(path, None))
-
-    if not TYPE_CHECKING:
-
-        def __getattr__(self, name: str) -> Any:
-            # Python calls `__getattr__` when a slot is empty. On the first use of `ask`, `tell` or
-            # `tell_nowait`, we cache the runtime's method in the slot.
-            if name not in _CACHED_METHODS:
-                text = f"{type(self).__name__!r} object has no attribute {name!r}"
-                raise AttributeError(text, name=name, obj=self)
-            method = getattr(self._binding, name)
-            setattr(self, name, method)
-            return method
 
     @property
     def name(self) -> str:
@@ -459,26 +405,23 @@ class ActorRef(Generic[M_contra], metaclass=_RefType):
         self, message: Any, *, timeout: Duration | None = None, options: SendOptions | None = None
     ) -> Program[Any, Any]:
         """Return `free_ask(ref, message)`."""
-        if options is not None:
-            check_options("free_ask", options)
-        return Ask(self, message, checked_timeout("free_ask", timeout), options)
+        return ask_tell_stop.free_ask(self, message, timeout=timeout, options=options)
 
     def free_tell(self, message: M_contra, *, options: SendOptions | None = None) -> Program[None]:
         """Return `free_tell(ref, message)`."""
-        if options is not None:
-            check_options("free_tell", options)
-        return Tell(self, message, options)
+        return ask_tell_stop.free_tell(self, message, options=options)
 
     def free_stop(
         self, mode: Literal["graceful", "after_current", "now"] = "graceful"
     ) -> Program[None]:
         """Return `free_stop(ref)`."""
-        check_stop_mode("free_stop", mode)
-        return Stop(self, mode)
+        return ask_tell_stop.free_stop(self, mode)
 
     def free_join(self) -> Program[None]:
         """Return `free_join(ref)`."""
-        return Join(self)
+        from effactor.actors._spawn_join_watch import free_join
+
+        return free_join(self)
 
     @override
     def __eq__(self, other: object) -> bool:
@@ -504,108 +447,12 @@ class ActorRef(Generic[M_contra], metaclass=_RefType):
         return _restore, (self.path, self.incarnation)
 
 
-@final
-@structure.slotted
-class Ask(Operation[R_co, E_co]):
-    """Send a message to an actor and return its reply.
-
-    `free_ask` creates it for a ref.
-
-    Attributes:
-        ref: The actor.
-        message: The message.
-        time_limit: Seconds to wait for the reply. None uses the system's default timeout.
-        options: Headers, priority and the like, or None.
-    """
-
-    ref: ActorRef[Any]
-    message: Any
-    time_limit: float | None  # named `time_limit` to avoid a clash with `Program.timeout()`
-    options: SendOptions | None = None
-
-    @override
-    def describe(self) -> str:
-        return f"ask {self.ref.path} {quoted(self.message)}"
-
-
-@final
-@structure.slotted
-class Tell(Operation[None]):
-    """Send a message to an actor.
-
-    `free_tell` creates it.
-
-    Attributes:
-        ref: The actor.
-        message: The message.
-        options: Headers, priority and the like, or None.
-    """
-
-    ref: ActorRef[Any]
-    message: Any
-    options: SendOptions | None = None
-
-    @override
-    def describe(self) -> str:
-        return f"tell {self.ref.path} {quoted(self.message)}"
-
-
-@final
-@structure.slotted
-class Stop(Operation[None]):
-    """Stop an actor.
-
-    `free_stop` creates it.
-
-    Attributes:
-        ref: The actor.
-        mode: `"graceful"`, `"after_current"` or `"now"`.
-    """
-
-    ref: ActorRef[Any]
-    mode: HowToStop
-
-    @override
-    def describe(self) -> str:
-        if self.mode == "graceful":
-            return f"stop {self.ref.path}"
-        return f"stop {self.ref.path} ({self.mode})"
-
-
-@final
-@structure.slotted
-class Join(Operation[None]):
-    """Wait until an actor has stopped.
-
-    `free_join` creates it.
-
-    Attributes:
-        ref: The actor.
-    """
-
-    ref: ActorRef[Any]
-
-    @override
-    def describe(self) -> str:
-        return f"join {self.ref.path}"
-
-
 def _is_local(path: str) -> bool:
     return path.startswith("/") and "" not in path[1:].split("/")
 
 
 def _restore(path: str, incarnation: int | None) -> ActorRef[Any]:
     return ActorRef(path, incarnation, _unbound(path, incarnation))
-
-
-def clear_cached_methods(ref: ActorRef[Any]) -> None:
-    """Clear the `ask`, `tell` and `tell_nowait` methods that *ref* has cached.
-
-    The runtime calls this after it replaces the object behind the ref, or changes its class.
-    """
-    for name in _CACHED_METHODS:
-        with suppress(AttributeError):
-            delattr(ref, name)
 
 
 class Unbound:
@@ -724,3 +571,12 @@ def _unbound(path: str, incarnation: int | None) -> Unbound:
     has_class_and_id = path.removeprefix(VIRTUAL_ROOT).count("/") == 1
     is_virtual = incarnation is None and path.startswith(VIRTUAL_ROOT) and has_class_and_id
     return UnboundVirtual(path) if is_virtual else Unbound(path)
+
+
+if not TYPE_CHECKING:
+
+    def __getattr__(name: str) -> object:
+        """Find the operations that this module once defined, because older pickles name it."""
+        if name not in {"Ask", "Tell", "Stop", "Join"}:
+            raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+        return getattr(actors, name)

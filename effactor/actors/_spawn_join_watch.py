@@ -14,7 +14,7 @@ from effactor._internal.typevars import E_co, M
 from effactor.actors._addresses import remote_address
 from effactor.actors._checks import check_spawn, require_ref
 from effactor.actors._errors import ActorNotFound
-from effactor.actors._ref import ActorRef, Join
+from effactor.actors._ref import ActorRef
 from effactor.actors._spawn_options import DEFAULT, Props, SpawnOptions, props
 from effactor.programs._operation import Operation, R_co
 from effactor.programs._program import Program
@@ -26,6 +26,24 @@ else:
 
 
 structure.omit_from_repr(DEFAULT)
+
+
+@final
+@structure.slotted
+class Join(Operation[None]):
+    """Wait until an actor has stopped.
+
+    `free_join` creates it.
+
+    Attributes:
+        ref: The actor.
+    """
+
+    ref: ActorRef[Any]
+
+    @override
+    def describe(self) -> str:
+        return f"join {self.ref.path}"
 
 
 @final

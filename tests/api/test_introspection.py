@@ -58,9 +58,7 @@ def public_methods(cls: type[object]) -> Iterator[tuple[str, Definition]]:
                 continue
             # Properties, cached properties, and class and static methods hold their function.
             wrapped = [getattr(member, field, None) for field in ("fget", "func", "__func__")]
-            # `ActorRef.ask` is a slot, for which the metaclass shows a bound method.
-            shown = getattr(getattr(base, name, None), "__func__", None)
-            for function in (member, shown, *wrapped):
+            for function in (member, *wrapped):
                 if inspect.isfunction(function):
                     yield f"{cls.__name__}.{name}", function
 

@@ -9,7 +9,6 @@ from unittest.mock import AsyncMock, create_autospec, patch
 import pytest
 
 from effactor import Actor, ActorRef, ActorSystem
-from effactor.errors import UnboundRef
 
 MOCKS = [
     pytest.param(lambda: create_autospec(ActorRef), id="create_autospec"),
@@ -45,14 +44,14 @@ async def test_a_mock_of_a_ref_refuses_wrong_arguments() -> None:
 
 def test_help_shows_how_to_send_messages() -> None:
     text = pydoc.plain(pydoc.render_doc(ActorRef))
-    for method in ("async ask(message", "async tell(message", "tell_nowait(message"):
+    for method in ("async ask(self, message", "async tell(self, message", "tell_nowait(self, "):
         assert f" |  {method}" in text
 
 
-async def test_the_class_itself_sends_nothing() -> None:
-    method: Any = ActorRef.ask
-    with pytest.raises(UnboundRef):
-        await method("tea")
+@pytest.mark.parametrize("name", ["ask", "tell", "tell_nowait"])
+async def test_the_methods_of_the_class_are_those_that_run(system: ActorSystem, name: str) -> None:
+    ref: ActorRef[Any] = await system.spawn(Actor)
+    assert getattr(ref, name).__func__ is vars(ActorRef)[name]
 
 
 async def test_a_mock_of_a_system_has_the_methods_for_users() -> None:

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Awaitable, Callable
+from contextlib import AsyncExitStack
 from functools import partial
-from typing import Any
+from typing import Any, Final
 
 import pytest
 
-from effactor import Actor, ActorRef, ActorSystem, Message, handler
+from effactor import Actor, ActorRef, ActorSystem, Message, Middleware, free_ask, handler
 from effactor.agents import AgentActor, AgentSystem, Task
 
 pytestmark = pytest.mark.search
@@ -47,6 +48,57 @@ class Below(AgentActor[int, int]):
 
     async def execute(self, input: int) -> int:
         return input and 1 + (await self.context.ask(Below, Task(input - 1))).output
+
+
+HELPERS: Final = 40
+
+Asking = Callable[["Link"], Awaitable[int]]
+
+WAYS_TO_ASK: Final[dict[str, Asking]] = {
+    "ref.ask": lambda link: link.following.ask("down"),
+    "with a timeout": lambda link: link.following.ask("down", timeout=600),
+    "context.ask": lambda link: link.context.ask(link.following, "down"),
+    "run_free": lambda link: link.context.system.run_free(free_ask(link.following, "down")),
+}
+
+
+class End(Actor[str]):
+    def on_receive(self, message: str) -> int:
+        return 0
+
+
+class Link(Actor[str]):
+    """Asks the next actor through nested helpers, and counts the hops."""
+
+    def __init__(self, following: ActorRef[str], ask: Asking) -> None:
+        self.following = following
+        self.ask_following = ask
+
+    async def on_receive(self, message: str) -> int:
+        return 1 + await self.helper(HELPERS)
+
+    async def helper(self, levels: int) -> int:
+        return await (self.helper(levels - 1) if levels else self.ask_following(self))
+
+
+@pytest.mark.parametrize("has_envelopes", [False, True])
+@pytest.mark.parametrize("way", WAYS_TO_ASK)
+async def test_a_chain_of_asks_through_nested_helpers(way: str, *, has_envelopes: bool) -> None:
+    async with ActorSystem(propagate=has_envelopes) as system:
+        middlewares = [Middleware()] if has_envelopes else []
+        ref: ActorRef[str] = await system.spawn(End)
+        for _ in range(DEPTH):
+            ref = await system.spawn(partial(Link, ref, WAYS_TO_ASK[way]), middlewares=middlewares)
+        assert await ref.ask("down") == DEPTH
+
+
+async def test_a_chain_of_asks_through_many_systems() -> None:
+    async with AsyncExitStack() as stack:
+        systems = [await stack.enter_async_context(ActorSystem()) for _ in range(DEPTH)]
+        ref: ActorRef[str] = await systems[0].spawn(End)
+        for system in systems:
+            ref = await system.spawn(partial(Link, ref, WAYS_TO_ASK["ref.ask"]))
+        assert await ref.ask("down") == DEPTH
 
 
 async def test_streams_of_streams() -> None:

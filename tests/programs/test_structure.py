@@ -50,6 +50,7 @@ from effactor import (
     run_free,
     zip_,
 )
+from effactor._internal.module_names import module_of
 from effactor.programs import Free, Quorum, _structure
 
 if TYPE_CHECKING:
@@ -164,6 +165,20 @@ def test_every_node_is_a_value(value: Program[Any]) -> None:
     assert value != 3
 
 
+@pytest.mark.parametrize(
+    "value", [free_ask(ref, "m"), ref.free_tell("m"), ref.free_stop(), ref.free_join()], ids=repr
+)
+def test_an_operation_that_has_moved_keeps_its_stored_name_and_its_old_pickles(
+    value: Program[Any, Any],
+) -> None:
+    assert module_of(type(value)) == "effactor.actors"
+    # Protocol 0 has no lengths, so a name can be replaced in it.
+    present = pickle.dumps(value, protocol=0)
+    old = present.replace(type(value).__module__.encode(), b"effactor.actors._ref")
+    assert old != present
+    assert pickle.loads(old) == value
+
+
 def test_a_repr_reads_as_an_expression() -> None:
     value = free_ask(ref, "m").bind(block).named("n")
     assert repr(value) == (
@@ -207,7 +222,8 @@ def test_a_bad_path_is_refused(path: Any) -> None:
 
 
 def test_a_ref_that_is_only_an_address_says_how_to_bind_it() -> None:
-    for use in (lambda: ref.ask("m"), lambda: ref.tell_nowait("m"), lambda: ref.is_alive):
+    uses = (lambda: asyncio.run(ref.ask("m")), lambda: ref.tell_nowait("m"), lambda: ref.is_alive)
+    for use in uses:
         with pytest.raises(effactor.errors.UnboundRef, match=r"await system.get_actor\(\'/a\'\)"):
             use()
 

@@ -36,7 +36,7 @@ from effactor import (
     pure,
     virtual,
 )
-from effactor.actors._ref import Tell
+from effactor.actors._ask_tell_stop import Tell
 from effactor.errors import BadToken, Deadlock, Livelock, RunStuck
 from effactor.interpreters import SimulationFailure, Verdict
 from effactor.programs import Again, FailedWith, step_key

@@ -9,7 +9,8 @@ from typing import TYPE_CHECKING, Any, Final
 
 from effactor._internal.quoting import class_of, quoted
 from effactor.actors._actor import Actor
-from effactor.actors._ref import ActorRef, Ask
+from effactor.actors._ask_tell_stop import Ask
+from effactor.actors._ref import ActorRef
 from effactor.actors._streamed_replies import AskStream
 from effactor.programs._call import Call, answer_keys
 from effactor.programs._program import Fail, Program, Pure

@@ -111,7 +111,7 @@ def dry_run(
     # Wrap the program in a catch-all effect handler. It gets every effect that the program does not
     # handle itself.
     handled: Program[Any, Any, Any] = Handle(in_rounds(program), ((Effect, operations.perform),))
-    fiber = Fiber(operations.table(), recorder)
+    fiber: Fiber = Fiber(operations.table(), recorder)
     watcher = DiscardWatcher(is_durable=False)
     watching = on_build.set(watcher.on_node_built)
     try:

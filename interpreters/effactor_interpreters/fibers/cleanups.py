@@ -108,9 +108,7 @@ def after_failed_cleanup(
     log_lost_error(fiber, "a cleanup has failed", failed)
     if has_failed_before:
         set_context(failed.__cause__, as_exception(kind_before, value_before))
-    system = getattr(fiber.owner, "system", None)  # a dry run has no actor system
-    if system is not None:
-        system.world.record_failed_cleanup(system, failed)
+    fiber.owner.on_cleanup_failed(failed)
     if not is_interrupted:
         return DEFECT, failed
 

@@ -38,8 +38,9 @@ from effactor_interpreters.fibers.context_variables import (
     context_with,
     using_values,
 )
-from effactor_interpreters.fibers.fiber import Fiber
+from effactor_interpreters.fibers.fiber import Fiber, Owner_co
 from effactor_interpreters.fibers.frames import SPAN
+from effactor_interpreters.fibers.owner import FiberOwner
 from effactor_interpreters.fibers.spans import CurrentSpan
 
 if TYPE_CHECKING:
@@ -50,6 +51,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.fibers.spans import Tracer
 
 A = TypeVar("A")
+Owner = TypeVar("Owner", bound=FiberOwner)
 Propagate: TypeAlias = bool | Collection[ContextVar[Any]]
 """Which context variables follow messages: all (True), none (False), or the listed ones."""
 
@@ -172,10 +174,16 @@ class Carrier:
         trace_context = values.get(tracer.variable, tracer.empty_context)
         return values | {tracer.variable: tracer.propagate.extract(texts, trace_context)}
 
-    def fiber(self, table: dict[type[Any], Any], owner: object, *, is_of_run: bool) -> Fiber:
-        """Create the root fiber of a run or a handler, with the current context variables."""
+    def fiber(
+        self, table: dict[type[Any], Any], owner: Owner, *, is_of_run: bool, is_reply: bool
+    ) -> Fiber[Owner]:
+        """Create the root fiber of a run or a handler, with the current context variables.
+
+        *is_reply* says that a handler has returned the program, whose span is then the message's.
+        """
         fiber = CarryingFiber(table, owner)
         fiber.carrier = self
+        fiber.is_in_span_of_message = is_reply
         if self.carries_all:
             fiber.variables = PrivateContext(copy_context())
         else:
@@ -189,7 +197,7 @@ class Carrier:
     def durable_fiber(
         self,
         table: dict[type[Any], Any],
-        owner: object,
+        owner: FiberOwner,
         *,
         trace: Carried,
         is_replayed: Callable[[], bool],
@@ -285,7 +293,7 @@ _WITH_SPANS: Final[Entries] = {Named: _named, RetryAttempt: _attempt}
 
 
 @final
-class CarryingFiber(Fiber):
+class CarryingFiber(Fiber[Owner_co]):
     """A fiber with its own context variables and tracing spans.
 
     It creates a span for the whole program, for each `named` part, and for each `retry` attempt.
@@ -300,11 +308,12 @@ class CarryingFiber(Fiber):
     # Returns whether a durable run is replaying, in which case we create no spans. `staticmethod`
     # keeps Python from passing `self` to the default function.
     is_replayed: Callable[[], bool] = staticmethod(_is_never_replayed)
+    is_in_span_of_message: bool = False
     _has_variables_set: bool = False
     span: CurrentSpan | None = None  # the span of the operation that the fiber is waiting for
 
     @override
-    def child(self, program: AnyProgram, *labels: str) -> Fiber:
+    def child(self, program: AnyProgram, *labels: str) -> Fiber[Owner_co]:
         child = super().child(program, *labels)
         assert isinstance(child, CarryingFiber)
         child.carrier = self.carrier
@@ -332,8 +341,7 @@ class CarryingFiber(Fiber):
         # A durable run wraps each step's program in `exit()`, so look inside that wrapper.
         inner = program.source if type(program) is ExitOf else program
         has_own_span = isinstance(inner, Named | Operation)
-        is_in_span_of_message = getattr(self.owner, "is_replying", False)
-        if not has_own_span and not is_in_span_of_message:
+        if not has_own_span and not self.is_in_span_of_message:
             self.frames: Frame = self.in_span(None, f"run {name}")
         return super().start(program)
 

@@ -32,7 +32,7 @@ def log_lost_error(fiber: Fiber, what: str, error: object) -> None:
     error_guard = None if fiber.branch is None else fiber.branch.error_guard
     logged = exception if error_guard is None else error_guard.error_to_log(exception)
     if logged is not None:
-        LOG.error("%s: %s", fiber.owner_name(), what, exc_info=logged)
+        LOG.error("%s: %s", fiber.owner.full_path, what, exc_info=logged)
 
 
 def group_exceptions(message: str, defects: Sequence[BaseException]) -> BaseException:

@@ -5,8 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final
 
 from effactor._internal.quoting import class_of
-from effactor.actors._ask_tell_stop import AskEphemeral
-from effactor.actors._ref import Ask
+from effactor.actors._ask_tell_stop import Ask, AskEphemeral
 from effactor.programs._call import Call
 from effactor.programs._names import name_of_function
 from effactor.programs._step_keys import current_scope

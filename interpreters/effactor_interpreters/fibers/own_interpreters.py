@@ -17,9 +17,8 @@ from typing_extensions import override
 
 from effactor._internal.quoting import quoted
 from effactor._internal.typevars import A, E
-from effactor.actors._ask_tell_stop import AskEphemeral
+from effactor.actors._ask_tell_stop import Ask, AskEphemeral
 from effactor.actors._errors import AskTimeout
-from effactor.actors._ref import Ask
 from effactor.actors._streamed_replies import AskStream, CloseReplies, NextReply
 from effactor.programs._effects import Perform
 from effactor.programs._errors import UnhandledEffect
@@ -155,7 +154,7 @@ class _RequestingTable(dict[type[Any], Any]):
         return default
 
 
-def _request(operation: Any, fiber: Fiber) -> Any:
+def _request(operation: Any, fiber: Fiber[_Stepper]) -> Any:
     # Receives the outcome if the `on_request` callback completes the request synchronously.
     at_once: list[Exit[Any, Any]] = []
 
@@ -184,7 +183,7 @@ def _request(operation: Any, fiber: Fiber) -> Any:
             return fiber.wait(request)
 
 
-def _perform(operation: Perform[Any, Any], fiber: Fiber) -> Any:
+def _perform(operation: Perform[Any, Any], fiber: Fiber[_Stepper]) -> Any:
     try:
         return perform_effect(operation, fiber)
     except UnhandledEffect as error:
@@ -197,7 +196,7 @@ def _perform(operation: Perform[Any, Any], fiber: Fiber) -> Any:
 
 
 def requesting_table(
-    own: Mapping[type[Any], Callable[[Any, Fiber], Any] | None],
+    own: Mapping[type[Any], Callable[[Any, Fiber[_Stepper]], Any] | None],
 ) -> dict[type[Any], Any]:
     """Build a dispatch table that turns operations into `Request` objects for the caller.
 
@@ -228,7 +227,7 @@ class _AskTimeouts:
         # the key itself, because it contains user data that might be unhashable.
         self._streams: dict[int, _OpenStream] = {}
 
-    def table(self) -> dict[type[Any], Callable[[Any, Fiber], Any]]:
+    def table(self) -> dict[type[Any], Callable[[Any, Fiber[_Stepper]], Any]]:
         """Return the implementation of each ask-related operation."""
         return {
             Ask: self._ask,
@@ -238,19 +237,19 @@ class _AskTimeouts:
             CloseReplies: self._close_replies,
         }
 
-    def _ask(self, ask: Ask[Any, Any], fiber: Fiber) -> Any:
+    def _ask(self, ask: Ask[Any, Any], fiber: Fiber[_Stepper]) -> Any:
         suspended = _request(ask, fiber)
         _limit_wait(fiber, ask.ref.path, ask.message, ask.time_limit)
         return suspended
 
-    def _ask_ephemeral(self, ask: AskEphemeral[Any, Any], fiber: Fiber) -> Any:
+    def _ask_ephemeral(self, ask: AskEphemeral[Any, Any], fiber: Fiber[_Stepper]) -> Any:
         suspended = _request(ask, fiber)
         # No real actor exists here, so derive a path for the timeout error from the class name.
         name = ask.name or factory_name(ask.actor).rpartition(".")[2]
         _limit_wait(fiber, f"/{name}", ask.message, ask.time_limit)
         return suspended
 
-    def _ask_stream(self, ask: AskStream[Any, Any], fiber: Fiber) -> Any:
+    def _ask_stream(self, ask: AskStream[Any, Any], fiber: Fiber[_Stepper]) -> Any:
         def remember(outcome: Exit[Any, Any]) -> None:
             if isinstance(outcome, Succeeded) and ask.time_limit is not None:
                 self._streams[id(outcome.value)] = _OpenStream(outcome.value, ask.time_limit)
@@ -260,7 +259,7 @@ class _AskTimeouts:
             fiber.pending._on_outcome = remember
         return suspended
 
-    def _next_reply(self, operation: NextReply[Any, Any], fiber: Fiber) -> Any:
+    def _next_reply(self, operation: NextReply[Any, Any], fiber: Fiber[_Stepper]) -> Any:
         replies = operation.replies
 
         def forget_at_the_end(outcome: Exit[Any, Any]) -> None:
@@ -274,12 +273,14 @@ class _AskTimeouts:
             _limit_wait(fiber, replies.ref.path, replies.message, stream.seconds)
         return suspended
 
-    def _close_replies(self, operation: CloseReplies, fiber: Fiber) -> Any:
+    def _close_replies(self, operation: CloseReplies, fiber: Fiber[_Stepper]) -> Any:
         self._streams.pop(id(operation.replies), None)
         return _request(operation, fiber)
 
 
-def _limit_wait(fiber: Fiber, target: str, message: object, seconds: float | None) -> None:
+def _limit_wait(
+    fiber: Fiber[_Stepper], target: str, message: object, seconds: float | None
+) -> None:
     """Make the fiber's pending request fail with `AskTimeout` after *seconds*."""
     request = fiber.pending  # None if an interrupt has ended the wait already
     if seconds is None or seconds == math.inf or not isinstance(request, Request):
@@ -319,7 +320,7 @@ class _Stepper(VirtualOwner):
             raise
 
     @override
-    def call_later(self, seconds: float, callback: Callable[[], None], what: str) -> Any:
+    def call_later(self, seconds: float, callback: Callable[[], None], what: str) -> Request:
         """Turn a timer into a `Sleep` request, so that the caller decides when it fires."""
 
         def settle(outcome: Exit[Any, Any]) -> None:

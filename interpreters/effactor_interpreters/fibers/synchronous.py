@@ -21,7 +21,7 @@ from effactor._internal.typevars import A
 from effactor.actors._errors import Deadlock, HandlerFailed
 from effactor.programs._again import Again, in_rounds
 from effactor.programs._effects import Perform, is_effect_class
-from effactor.programs._errors import Failed
+from effactor.programs._errors import CleanupFailed, Failed
 from effactor.programs._exits import Died, Exit, FailedWith, Succeeded
 from effactor.programs._operation import Operation
 from effactor.programs._program import AnyProgram, Handle, Program
@@ -36,6 +36,7 @@ from effactor_interpreters.fibers.in_place import IN_PLACE
 from effactor_interpreters.fibers.outcomes import FUEL
 from effactor_interpreters.fibers.parallel import PARALLEL
 from effactor_interpreters.fibers.timeouts import TIMEOUTS
+from effactor_interpreters.fibers.timer_handle import TimerHandle
 
 ENGINE: dict[type[Any], Callable[[Any, Fiber], Any]] = {
     **PARALLEL,
@@ -66,7 +67,10 @@ class SynchronousTimer:
 
 
 class VirtualOwner:
-    """Schedules the fibers of one program synchronously, on a virtual clock."""
+    """Schedules the fibers of one program synchronously, on a virtual clock.
+
+    `FiberOwner` documents the methods that fibers call.
+    """
 
     description = "run_free(program, handlers)"
 
@@ -126,17 +130,11 @@ class VirtualOwner:
         """End the run, because its program can never continue."""
         raise deadlock
 
-    # ------------------------------------------------------------ methods that fibers call
-
-    def wake(self, fiber: Fiber) -> None:
-        """Let the fiber continue soon."""
-        self._ready.append(fiber)
-
     def move_to_front(self, fiber: Fiber) -> None:
         """If *fiber* has just been woken, let it continue before the other ready fibers.
 
         The first of those still gets a turn after `FUEL` such moves, so that it does not starve.
-        Only the fibers of a durable run call this, so owners of other kinds need not have it.
+        Durable runs use this.
         """
         if not self._ready or self._ready[-1] is not fiber or self._ready[0] is fiber:
             return
@@ -145,8 +143,17 @@ class VirtualOwner:
         if self._overtaken[first] < FUEL:
             self._ready.rotate()
 
+    # ------------------------------------------------------------ `FiberOwner`
+
+    @property
+    def full_path(self) -> str:
+        """The description, because only actors and the runs of an actor system have paths."""
+        return self.description
+
+    def wake(self, fiber: Fiber) -> None:
+        self._ready.append(fiber)
+
     def run_fiber(self, fiber: Fiber) -> None:
-        """Let the fiber continue now."""
         fiber.turn()
 
     def out_of_fuel(self, fiber: Fiber) -> bool:
@@ -160,9 +167,7 @@ class VirtualOwner:
         """Return virtual time, in seconds."""
         return self.nanoseconds / SECOND
 
-    def call_later(
-        self, seconds: float, callback: Callable[[], None], _what: str
-    ) -> SynchronousTimer:
+    def call_later(self, seconds: float, callback: Callable[[], None], _what: str) -> TimerHandle:
         """Call *callback* after *seconds* of virtual time.
 
         *_what* is the timer's label for reports, and only other interpreters use it.
@@ -174,6 +179,12 @@ class VirtualOwner:
         timer = SynchronousTimer(callback)
         heapq.heappush(self._timers, (when, self._timers_made, timer))
         return timer
+
+    def time_for_dump(self) -> None:
+        """Return None, because only an actor system has a dump."""
+
+    def on_cleanup_failed(self, error: CleanupFailed) -> None:
+        """Do nothing beyond the engine's log line."""
 
 
 def ignoring_fiber_argument(

@@ -39,6 +39,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.redis.server import Fields, Server, StoredReply
     from effactor_interpreters.runtime.state.envelope import MessageEnvelope
     from effactor_interpreters.runtime.state.replies import Reply
+    from effactor_interpreters.runtime.state.runs import Sender
     from effactor_interpreters.runtime.state.system import System
 
 _log = get_logger("effactor.redis")
@@ -72,7 +73,7 @@ def start_task(system: System, work: Coroutine[Any, Any, None], name: str) -> as
     It gets an empty context, so it inherits no context variables from the current handler.
     """
     task: asyncio.Task[None] = system.loop.create_task(work, name=name, context=Context())
-    system.world.record_owner(task, system)
+    system.world.observer.on_task_of_system(task, system)
     return task
 
 
@@ -294,7 +295,7 @@ class _AddressCell(RemoteCell):
     __slots__ = ()
 
     @override
-    def send(self, message: Any, options: SendOptions | None, fiber: Fiber | None) -> Any:
+    def send(self, message: Any, options: SendOptions | None, fiber: Fiber[Sender] | None) -> Any:
         # Raise if the system is shut down. An ordinary tell would silently become a dead letter,
         # but this sender would assume that Redis has stored the message.
         check_accepts_outside_work(self.system, f"sends no message to {self.full_path}")

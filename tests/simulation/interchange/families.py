@@ -14,6 +14,7 @@ from simulation.interchange import steps as s
 
 from effactor import Directive
 from effactor.actors import Overflow
+from effactor_interpreters.runtime.state.system import MAX_DEPTH
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -194,6 +195,18 @@ def tell_child_with_waiting_hooks(draw: Draw) -> s.Step:
     return s.TellChild(draw.work(), s.Kind(has_waiting_hooks=True))
 
 
+def ask_through_chain(draw: Draw) -> s.Step:
+    """Draw a chain around the nesting limit of direct calls, or one that no stack could hold."""
+    return s.AskThroughChain(
+        draw.actor(),
+        draw.work(),
+        links=draw.one_of(MAX_DEPTH - 1, MAX_DEPTH, 30, 30),
+        helpers=draw.one_of(0, 40, 40),
+        through_programs=draw.flag(),
+        has_envelopes=draw.flag(),
+    )
+
+
 def publish(draw: Draw) -> s.Step:
     return s.Publish(draw.work())
 
@@ -247,6 +260,10 @@ FAMILIES: Final = {
             let_others_run,
         ),
         (plain, with_hooks),
+    ),
+    "long chains": Family(
+        (*[ask_through_chain] * 4, fail, let_others_run),
+        most_steps=3,  # each link has its own events
     ),
     "mailboxes": Family(
         (

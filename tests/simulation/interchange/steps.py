@@ -397,6 +397,49 @@ class Ask(Tell):
         return await ref.ask(job, timeout=self.timeout, options=options)
 
 
+class Link(Actor[Job]):
+    """It passes each job on through nested helpers, as with a client class and some decorators."""
+
+    def __init__(self, following: ActorRef[Any], helpers: int, *, through_programs: bool) -> None:
+        self.following = following
+        self.helpers = helpers
+        self.through_programs = through_programs
+
+    @override
+    async def on_receive(self, message: Job) -> object:
+        return await self._ask(message, self.helpers)
+
+    async def _ask(self, job: Job, helpers: int) -> object:
+        if helpers:
+            return await self._ask(job, helpers - 1)
+        if self.through_programs:
+            return await self.context.ask(self.following, job)
+        return await self.following.ask(job)
+
+
+@dataclass(frozen=True)
+class AskThroughChain(Step):
+    """An ask that passes through new actors. Live, each of them may run on its asker's stack."""
+
+    to: str
+    work: Work = Work()
+    links: int = 1
+    helpers: int = 0
+    through_programs: bool = False
+    has_envelopes: bool = False
+
+    def _spawn_link(self, following: ActorRef[Any]) -> Program[ActorRef[Any]]:
+        link = partial(Link, following, self.helpers, through_programs=self.through_programs)
+        return free_spawn(link, middlewares=[Middleware()] if self.has_envelopes else [])
+
+    @override
+    def program(self, stage: Stage, name: str) -> AnyProgram:
+        first_link: AnyProgram = pure(self.to).map(stage.refs.__getitem__)
+        for _ in range(self.links):
+            first_link = first_link.bind(self._spawn_link)
+        return first_link.bind(lambda link: free_ask(link, job_of(self.work, stage, name)))
+
+
 class NewWorker(Worker):
     """It notes when it is made. That decides its number, which a search else learns too late."""
 
@@ -408,7 +451,7 @@ class NewWorker(Worker):
 
 @cache
 def _new_worker(_name: str) -> type[NewWorker]:
-    """Make one class for each step. The live shortcut needs a class that has had a message."""
+    """Make one class for each step, because the class holds the step's `note`."""
     return type("Worker", (NewWorker,), {})
 
 
@@ -648,7 +691,7 @@ class BothInTasks(Step):
 
 @dataclass(frozen=True)
 class AskNewActors(Step):
-    """Branches that are nothing but an ask of an ephemeral actor have a shortcut of their own."""
+    """A `gather` whose branches are nothing but an ask of an ephemeral actor."""
 
     works: tuple[Work, ...] = ()
 

@@ -24,6 +24,7 @@ from effactor_interpreters.durable.machine.python_cleanup import (
 from effactor_interpreters.durable.records.events import comes_before
 from effactor_interpreters.fibers.durable_branches import DurableGroup
 from effactor_interpreters.fibers.outcomes import WorkflowRefused
+from effactor_interpreters.fibers.synchronous import VirtualOwner
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Container
@@ -34,6 +35,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.durable.machine.requests import Requests
     from effactor_interpreters.durable.performing.run_steps import StartRun
     from effactor_interpreters.fibers.durable_branches import ErrorGuard
+    from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.fibers.timer_handle import TimerHandle
 
 PAUSE: Final = "~"
@@ -117,6 +119,10 @@ class NumberedBranch:
 
     def timeout(self, seconds: float, expire: Callable[[], None]) -> TimerHandle:
         return self._owner.begin_timeout(self, seconds, expire)
+
+    def move_to_front(self, fiber: Fiber) -> None:
+        assert isinstance(fiber.owner, VirtualOwner)  # a `Stepping` runs each durable run
+        fiber.owner.move_to_front(fiber)
 
     def on_retry(self, program: Program[Any, Any, Any], attempt: int) -> None:
         """Called when a `retry` starts its second or a later attempt."""

@@ -27,9 +27,8 @@ from uuid import UUID
 
 from effactor import programs as operations
 from effactor._internal.quoting import class_of, quoted
-from effactor.actors._ask_tell_stop import AskEphemeral
+from effactor.actors._ask_tell_stop import Ask, AskEphemeral, Tell
 from effactor.actors._errors import AskFailed
-from effactor.actors._ref import Ask, Tell
 from effactor.programs._cron import OtherCron
 from effactor.programs._errors import NoInterpreter
 from effactor.programs._exits import FailedWith, Succeeded

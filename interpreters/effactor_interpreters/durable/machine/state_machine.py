@@ -37,8 +37,8 @@ from typing_extensions import override
 from effactor import programs as operations
 from effactor._internal.quoting import class_of, error_text, quoted
 from effactor._internal.shown_errors import without_secrets
+from effactor.actors._ask_tell_stop import Tell
 from effactor.actors._errors import HandlerFailed
-from effactor.actors._ref import Tell
 from effactor.programs._errors import Failed, RunCancelled, RunStuck, Timeout
 from effactor.programs._exits import Died, FailedWith, Interrupted, Succeeded
 from effactor.programs._runs import ReportProgress
@@ -875,7 +875,7 @@ class Machine:
         return self._is_silent or self.event.is_settled
 
     def on_signal_awaited(self, name: str) -> None:
-        self._environment.system.world.record_awaited_signal(self.run, name)
+        self._environment.system.world.observer.on_signal_awaited(self.run, name)
 
     def warn_of_own_permit(self, fiber: Fiber, reason: str) -> None:
         """Log that *fiber* may wait for a permit that its own run would have to free."""

@@ -9,8 +9,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from effactor._internal.quoting import class_of, error_text
+from effactor.actors._ask_tell_stop import Tell
 from effactor.actors._errors import HandlerFailed
-from effactor.actors._ref import Tell
 from effactor.programs._errors import BranchesFailed, Failed
 from effactor.programs._exits import FailedWith, Succeeded
 from effactor_interpreters.durable.machine.held_exceptions import FORK_BOUNDARY, CodeMismatch

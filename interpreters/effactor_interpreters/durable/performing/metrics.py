@@ -21,8 +21,7 @@ from typing import TYPE_CHECKING, Any, Final, final
 from typing_extensions import override
 
 from effactor._internal.quoting import class_of
-from effactor.actors._ask_tell_stop import AskEphemeral
-from effactor.actors._ref import Ask, Tell
+from effactor.actors._ask_tell_stop import Ask, AskEphemeral, Tell
 from effactor.programs._call import Call
 from effactor.programs._effects import Perform
 from effactor.programs._exits import Died, FailedWith, Succeeded

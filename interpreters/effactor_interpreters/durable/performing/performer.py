@@ -11,9 +11,8 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast, final
 from effactor._internal.arguments import check_callable, check_type
 from effactor._internal.quoting import class_of, error_text
 from effactor._internal.shown_errors import get_logger
-from effactor.actors._ask_tell_stop import AskEphemeral
+from effactor.actors._ask_tell_stop import Ask, AskEphemeral, Tell
 from effactor.actors._errors import HandlerFailed, MailboxFull
-from effactor.actors._ref import Ask, Tell
 from effactor.actors._virtual import ROOT, Address
 from effactor.programs._call import Call, free_call
 from effactor.programs._effects import Perform, effect_class
@@ -143,7 +142,7 @@ class Performer:
                 outcome = await self._run(step)
             if not isinstance(outcome, Succeeded):
                 # A durable run hides no crash of an actor: it has its own rules, and gets stuck.
-                self._system.world.record_escaped_error(error_of(outcome))
+                self._system.world.observer.on_error_escaped(error_of(outcome))
                 # Forget the checkpoints that caused this error, so that the next attempt calls them
                 # again instead of replaying their stored errors.
                 await work.end_attempt(error_of(outcome))

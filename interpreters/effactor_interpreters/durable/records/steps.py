@@ -11,9 +11,8 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
 from typing_extensions import override
 
 from effactor._internal.quoting import class_of, quoted
-from effactor.actors._ask_tell_stop import AskEphemeral
-from effactor.actors._ref import Ask, Join, Stop, Tell
-from effactor.actors._spawn_join_watch import Lookup
+from effactor.actors._ask_tell_stop import Ask, AskEphemeral, Stop, Tell
+from effactor.actors._spawn_join_watch import Join, Lookup
 from effactor.programs._call import Call, is_transaction
 from effactor.programs._effects import Perform
 from effactor.topics._operations import Publish, Subscribers

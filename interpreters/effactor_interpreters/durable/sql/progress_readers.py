@@ -111,7 +111,7 @@ class ProgressReaders:
             self._polling = asyncio.create_task(self._poll(), context=self._system.new_context())
             # When a simulation kills a process, it drops the tasks that the process owns. Give the
             # polling task no owner, because the test may still be reading progress afterwards.
-            self._system.world.record_owner(self._polling, None)
+            self._system.world.observer.on_task_of_system(self._polling, None)
         try:
             answer = await waiter
         finally:

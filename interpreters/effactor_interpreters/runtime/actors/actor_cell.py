@@ -72,7 +72,6 @@ from effactor_interpreters.runtime.state.system import System
 from effactor_interpreters.runtime.turns.current_task import (
     Steps,
     coroutine,
-    with_public_class_name,
 )
 from effactor_interpreters.runtime.turns.run_queue import TELL_THRESHOLD
 from effactor_interpreters.runtime.turns.turn import IDLE, STOPPED
@@ -83,9 +82,9 @@ if TYPE_CHECKING:
 
     from effactor.actors._actor import Actor
     from effactor.actors._envelope import SendOptions
+    from effactor_interpreters.runtime.state.runs import Sender
 
 
-@with_public_class_name("ActorRef")
 class ActorCell(Cell):
     """The base class of all cells, the runtime objects that an `ActorRef` forwards its calls to."""
 
@@ -196,7 +195,9 @@ class ActorCell(Cell):
             tell_in_envelope(self, message, options)
 
     @override
-    def send(self, message: object, options: SendOptions | None, fiber: Fiber | None) -> Any:
+    def send(
+        self, message: object, options: SendOptions | None, fiber: Fiber[Sender] | None
+    ) -> Any:
         """Send a message that expects no reply, from a program or a coroutine.
 
         If the sender must wait for room in the mailbox, return the object to wait on. Otherwise
@@ -277,8 +278,8 @@ class ActorCell(Cell):
             outcome = yield from wait_for(ProgramWait(fiber))
         return result_for_caller(self.system, outcome)
 
+    @override
     def run_fiber(self, fiber: Fiber) -> None:
-        """Resume one of this actor's programs now, unless the actor has crashed."""
         take_step = partial(timed_program, self)
         if self.system.cells_are_tasks:
             self.run_outside_handler(take_step, fiber.turn)

@@ -23,7 +23,6 @@ from effactor_interpreters.runtime.state.dead_letters import (
 )
 from effactor_interpreters.runtime.state.envelope import MessageEnvelope
 from effactor_interpreters.runtime.state.held_sends import try_hold
-from effactor_interpreters.runtime.turns.current_task import with_public_class_name
 
 if TYPE_CHECKING:
     from asyncio import Future
@@ -31,6 +30,7 @@ if TYPE_CHECKING:
 
     from effactor.actors._envelope import SendOptions
     from effactor_interpreters.fibers.fiber import Fiber
+    from effactor_interpreters.runtime.state.runs import Sender
     from effactor_interpreters.runtime.state.system import System
 
     Send = Callable[[MessageEnvelope], None]
@@ -40,7 +40,6 @@ class _PlaceholderActor(Actor[Any]):
     """The dummy actor instance that a `RemoteCell` holds. It never receives a message."""
 
 
-@with_public_class_name("ActorRef")
 class RemoteCell(ActorCell):
     """The proxy of an actor in another process. It supports only ask and tell."""
 
@@ -97,7 +96,7 @@ class RemoteCell(ActorCell):
             await replies.outcome(room)
 
     @override
-    def send(self, message: Any, options: SendOptions | None, fiber: Fiber | None) -> Any:
+    def send(self, message: Any, options: SendOptions | None, fiber: Fiber[Sender] | None) -> Any:
         if try_hold(self, message, options):
             return None
         envelope = tell_in_envelope(self, message, options, "tell")

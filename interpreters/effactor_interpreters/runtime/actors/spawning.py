@@ -15,7 +15,7 @@ from effactor.actors._checks import check_spawn
 from effactor.actors._errors import ActorStopped, NameTaken
 from effactor.actors._mailbox_order_and_overflow import FifoInbox
 from effactor.actors._pool import Pool, PoolFront
-from effactor.actors._ref import ActorRef, clear_cached_methods
+from effactor.actors._ref import ActorRef
 from effactor.actors._spawn_options import DEFAULT, Props
 from effactor_interpreters.runtime.actors.configured import ConfiguredCell
 from effactor_interpreters.runtime.actors.plain import PlainCell
@@ -266,5 +266,4 @@ def revive(cell: Cell) -> Cell:
     made = create(cell.system, cell.parent, factory, ref.name, props)
     made.ref = ref
     ref._binding = made
-    clear_cached_methods(ref)
     return made

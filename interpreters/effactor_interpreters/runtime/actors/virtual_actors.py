@@ -301,7 +301,7 @@ class Activation:
         if lost and error is not None:
             text = "%s failed to start; unhandled messages: %d"
             self.cell.system.log.error(text, self.cell.full_path, lost, exc_info=error)
-            self.cell.system.world.record_failed_hook(self.cell, "on_started", error)
+            self.cell.system.world.observer.on_hook_failed(self.cell, "on_started", error)
 
 
 def _forward(cell: Cell, envelope: MessageEnvelope) -> None:
@@ -475,4 +475,4 @@ class Activations(Part):
                 callback(activation.name)
             except Exception as error:
                 self.system.log.exception("a callback of on_deactivate failed")
-                self.system.world.record_failed_hook(activation.cell, "on_deactivate", error)
+                self.system.world.observer.on_hook_failed(activation.cell, "on_deactivate", error)

@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from effactor.actors._ref import ActorRef
     from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.runtime.state.cell import Cell
+    from effactor_interpreters.runtime.state.runs import Sender
     from effactor_interpreters.runtime.turns.current_task import Steps
 
 
@@ -82,7 +83,7 @@ def unwatch(cell: Cell, ref: ActorRef[Any]) -> None:
         forget_watch(notice)
 
 
-def _watch(operation: Watch, fiber: Fiber) -> None:
+def _watch(operation: Watch, fiber: Fiber[Sender]) -> None:
     ref = operation.ref
     instead = (
         f"cannot receive Terminated; wait for the end of {ref.path} with free_join(ref), or watch "
@@ -91,11 +92,11 @@ def _watch(operation: Watch, fiber: Fiber) -> None:
     watch("free_watch", actor_of(fiber, "free_watch", instead), ref)
 
 
-def _unwatch(operation: Unwatch, fiber: Fiber) -> None:
+def _unwatch(operation: Unwatch, fiber: Fiber[Sender]) -> None:
     unwatch(actor_of(fiber, "free_unwatch", "cannot watch other actors"), operation.ref)
 
 
-WATCHING: Final[dict[type[Any], Callable[[Any, Fiber], object]]] = {
+WATCHING: Final[dict[type[Any], Callable[[Any, Fiber[Sender]], object]]] = {
     Watch: _watch,
     Unwatch: _unwatch,
 }

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from effactor.actors._envelope import SendOptions
     from effactor.actors._errors import Deadlock
     from effactor_interpreters.fibers.fiber import Fiber
-    from effactor_interpreters.runtime.state.runs import ProgramRun
+    from effactor_interpreters.runtime.state.runs import Sender
     from effactor_interpreters.runtime.state.system import System
 
 
@@ -52,9 +52,9 @@ class Asker:
 
     __slots__ = ("cell", "fiber")
 
-    def __init__(self, system: System, fiber: Fiber | None = None) -> None:
-        owner: Cell | ProgramRun | None = system.current_cell() if fiber is None else fiber.owner
-        self.fiber: Fiber | None = fiber
+    def __init__(self, system: System, fiber: Fiber[Sender] | None = None) -> None:
+        owner = system.current_cell() if fiber is None else fiber.owner
+        self.fiber: Fiber[Sender] | None = fiber
         self.cell: Cell | None = owner if isinstance(owner, Cell) else None
 
     @property

@@ -33,6 +33,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.replies import Link
+    from effactor_interpreters.runtime.state.runs import Sender
     from effactor_interpreters.runtime.state.system import System
 
 T = TypeVar("T")
@@ -213,7 +214,9 @@ class _ItemWait(Wait):
 
 
 def wait_for_item(
-    stream: StreamedReply, asker: Asker, for_program: Callable[[Fiber, Cell, Any], Any] = FiberWait
+    stream: StreamedReply,
+    asker: Asker,
+    for_program: Callable[[Fiber[Sender], Cell, Any], Any] = FiberWait,
 ) -> Any:
     """Return a reply object that completes when an item arrives or the stream ends.
 

@@ -28,6 +28,7 @@ if TYPE_CHECKING:
     from effactor.programs._step_keys import RunningCall
     from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.fibers.timer_handle import TimerHandle
+    from effactor_interpreters.runtime.state.runs import Sender
 
 _LOG = get_logger("effactor.program")
 _LONG_WAIT: Final = 10.0  # log an error if a cancelled task runs for this many more seconds
@@ -38,7 +39,7 @@ _LONG_WAIT: Final = 10.0  # log an error if a cancelled task runs for this many 
 class TaskCall:
     """Connects a waiting program (a fiber) to the task that runs its awaitable."""
 
-    _fiber: Fiber
+    _fiber: Fiber[Sender]
     operation: Operation[Any, Any]
     task: asyncio.Future[Any]
     _call: RunningCall | None
@@ -94,7 +95,7 @@ class TaskCall:
 
 
 def await_in_task(
-    fiber: Fiber,
+    fiber: Fiber[Sender],
     awaitable: Awaitable[Any],
     operation: Operation[Any, Any],
     call: RunningCall | None = None,

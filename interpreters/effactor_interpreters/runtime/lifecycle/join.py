@@ -18,6 +18,7 @@ if TYPE_CHECKING:
 
     from effactor.actors._errors import Deadlock
     from effactor_interpreters.fibers.fiber import Fiber
+    from effactor_interpreters.runtime.state.runs import Sender
 
 
 _MIN_JOINERS_TO_PRUNE: Final = 8
@@ -61,7 +62,7 @@ def self_join_error(cell: Cell) -> Deadlock:
     return deadlock_of([EndlessWait(path, f"the end of {path}, itself")], cycle=False)
 
 
-def begin_join(cell: Cell, fiber: Fiber | None) -> Any:
+def begin_join(cell: Cell, fiber: Fiber[Sender] | None) -> Any:
     """Return a future-like object for the actor's stop, or None if it has already stopped.
 
     *fiber* is the program that waits; None for the running coroutine.

@@ -141,7 +141,7 @@ def _begin_instance(cell: Cell, error: BaseException) -> Steps[BaseException | N
     # If an earlier restart failed, a new message triggered this attempt and was stashed meanwhile.
     # Put that message back into the mailbox.
     unstash_all(cell)
-    cell.system.world.record_restart(cell, error)
+    cell.system.world.observer.on_restart(cell, error)
     if cell.system.observed:
         cell.system.events._emit(Restarted(cell.ref.path, cell.clock(), error))
     return None

@@ -25,6 +25,7 @@ A system:
 
 * `system`: what its cells share; the default strategy; how deep asks nest on one stack
 * `parts`, `world`: the interfaces for stateful features, and for time, randomness and delivery
+* `runtime_observer`: what the runtime only reports to its world, such as dead letters
 * `step_hooks`: lets a web framework clean up after steps; the default size of the thread pool
 * `runs`: the owner of a program's fibers, which is an actor or a `run_free` call
 * `timers`: the timers that are set, so that they end with their actor; cancels their messages

@@ -41,7 +41,7 @@ from effactor_interpreters.runtime.state.replies import (
     Wait,
     reject,
 )
-from effactor_interpreters.runtime.state.runs import FiberOwner
+from effactor_interpreters.runtime.state.runs import OwnerInSystem
 from effactor_interpreters.runtime.state.system_messages import (
     FailureNotice,
     StopRequest,
@@ -68,6 +68,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.fibers.timer_handle import TimerHandle
     from effactor_interpreters.runtime.state.configuration import Configuration, Routing
     from effactor_interpreters.runtime.state.replies import Link, Reply
+    from effactor_interpreters.runtime.state.runs import Sender
     from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.runtime.turns.current_task import (
         GeneratorCoroutine,
@@ -78,7 +79,7 @@ _SPARE_MAILBOXES: Final = 64
 """How many empty deques a system keeps for reuse as mailboxes, to avoid allocations."""
 
 
-class Cell(FiberOwner, TurnTaker["System"]):
+class Cell(OwnerInSystem, TurnTaker["System"]):
     """One actor: its instance, its mailbox, its state and its parent."""
 
     __slots__ = (
@@ -265,7 +266,9 @@ class Cell(FiberOwner, TurnTaker["System"]):
     def tell_nowait(self, message: object, options: SendOptions | None = None) -> None:
         raise NotImplementedError
 
-    def send(self, message: object, options: SendOptions | None, fiber: Fiber | None) -> Any:
+    def send(
+        self, message: object, options: SendOptions | None, fiber: Fiber[Sender] | None
+    ) -> Any:
         """Send a message. Return an object to wait on if the mailbox is full, otherwise None."""
         raise NotImplementedError
 
@@ -279,6 +282,10 @@ class Cell(FiberOwner, TurnTaker["System"]):
 
     def run_program(self, program: Program[Any, Any, Any]) -> GeneratorCoroutine[Any, Any]:
         """Run a program on behalf of this actor."""
+        raise NotImplementedError
+
+    def run_fiber(self, fiber: Fiber) -> None:
+        """Resume one of this actor's programs now, unless the actor has crashed."""
         raise NotImplementedError
 
     # ------------------------------------------------------------ the mailbox

@@ -105,7 +105,7 @@ def as_failure(target: Cell, message: object, error: BaseException) -> object:
         failure = error  # `error_for_sender` has wrapped it already
     else:
         failure = HandlerFailed(target.full_path, message, error)
-    target.system.world.record_handler_failed(target, failure)
+    target.system.world.observer.on_handler_failed(target, failure)
     return failure
 
 

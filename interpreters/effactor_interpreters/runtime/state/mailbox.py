@@ -80,7 +80,6 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.configuration import Configuration
     from effactor_interpreters.runtime.state.replies import Reply, Waiting
-    from effactor_interpreters.runtime.state.runs import Sender
 
 Q = TypeVar("Q", bound="Queued")
 
@@ -988,15 +987,8 @@ class ClosedMailbox:
     """The mailbox of a stopping or stopped actor. It rejects every item."""
 
     cell: Cell
-    _why: str | Sender  # the reason for the stop, or the sender of the stop request
+    reason: str  # why the actor stopped
     at: float  # the time at which the mailbox was closed, from `World.clock`
-
-    @property
-    def reason(self) -> str:
-        """Why the actor stopped. The text is built lazily, because it is rarely needed."""
-        if not isinstance(self._why, str):
-            self._why = describe_stop_request(self._why.full_path)
-        return self._why
 
     def append(self, item: object) -> None:
         """Reject *item* instead of queueing it, because the actor is stopping."""

@@ -26,6 +26,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.fibers.timer_handle import TimerHandle
     from effactor_interpreters.runtime.state.cell import Cell
+    from effactor_interpreters.runtime.state.runs import Sender
     from effactor_interpreters.runtime.turns.turn import Waiter
 
 
@@ -136,9 +137,9 @@ class ProgramWait(Wait):
 
     __slots__ = ("fiber",)
 
-    def __init__(self, fiber: Fiber) -> None:
+    def __init__(self, fiber: Fiber[Sender]) -> None:
         super().__init__(None, "a program")
-        self.fiber: Fiber = fiber
+        self.fiber: Fiber[Sender] = fiber
         fiber.on_end = self.set_result
 
     @override
@@ -190,8 +191,8 @@ class FiberWait:
 
     __slots__ = ("end", "fiber", "message", "target", "timer")
 
-    def __init__(self, fiber: Fiber, target: Cell, message: object) -> None:
-        self.fiber: Fiber | None = fiber
+    def __init__(self, fiber: Fiber[Sender], target: Cell, message: object) -> None:
+        self.fiber: Fiber[Sender] | None = fiber
         self.target: Cell = target
         self.message: object = message
         self.timer: TimerHandle | None = None
@@ -201,7 +202,7 @@ class FiberWait:
         """Return whether the reply is settled or the sender has stopped waiting."""
         return self.fiber is None
 
-    def _take(self) -> Fiber | None:
+    def _take(self) -> Fiber[Sender] | None:
         """End the wait and return the waiting fiber, or None if the wait had already ended."""
         fiber = self.fiber
         self.fiber = None
@@ -395,8 +396,8 @@ def when_settled(reply: Reply, function: Callable[[], object]) -> None:
 def new_reply(
     cell: Cell,
     message: object,
-    fiber: Fiber | None,
-    for_program: Callable[[Fiber, Cell, object], FiberWait] = FiberWait,
+    fiber: Fiber[Sender] | None,
+    for_program: Callable[[Fiber[Sender], Cell, object], FiberWait] = FiberWait,
     for_handler: Callable[[Cell, object], Wait] = Wait,
 ) -> Waiting:
     """Create the right kind of reply object for the caller.

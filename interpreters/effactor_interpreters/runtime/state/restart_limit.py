@@ -33,11 +33,11 @@ class Restarts:
         window = to_seconds(strategy.within_seconds)
         limit = strategy.max_restarts
         if limit and len(times) >= limit:
-            world.on_time_compared(times[-limit] + window - now)
+            world.observer.on_time_compared(times[-limit] + window - now)
         if times and strategy.backoff is not None:
             # The backoff begins anew once the latest restart has left the window.
             needs_time = strategy.backoff._needs_time
-            world.on_time_compared(0 if needs_time else times[-1] + window - now)
+            world.observer.on_time_compared(0 if needs_time else times[-1] + window - now)
         while times and now - times[0] > window:
             times.popleft()
         if limit is not None and len(times) >= limit:

@@ -18,6 +18,7 @@ from effactor_interpreters.fibers.synchronous import answer_of, error_of
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator
 
+    from effactor.programs._errors import CleanupFailed
     from effactor.programs._exits import Exit
     from effactor.programs._program import Program
     from effactor_interpreters.fibers.coordination import Contents
@@ -30,8 +31,8 @@ Sender: TypeAlias = "Cell | ProgramRun"
 """The sender of a message: an actor or a running program. Plain asyncio tasks are not included."""
 
 
-class FiberOwner:
-    """The base class of `Cell` and `ProgramRun`. It provides scheduling and timers to a fiber."""
+class OwnerInSystem:
+    """The base class of `Cell` and `ProgramRun`. With their `run_fiber`, it is a `FiberOwner`."""
 
     __slots__ = ()
 
@@ -68,12 +69,18 @@ class FiberOwner:
 
     def out_of_fuel(self, fiber: Fiber) -> bool:
         """Requeue a program that has run for long without waiting, so that other code can run."""
-        self.system.world.record_out_of_fuel(self.full_path)
+        self.system.world.observer.on_out_of_fuel(self.full_path)
         self.system.make_ready(fiber)
         return True
 
+    def time_for_dump(self) -> float:
+        return self.system.world.clock()
 
-class ProgramRun(FiberOwner):
+    def on_cleanup_failed(self, error: CleanupFailed) -> None:
+        self.system.world.observer.on_cleanup_failed(self.system, error)
+
+
+class ProgramRun(OwnerInSystem):
     """Represents one call of `run_free`, and owns the fiber that runs its program."""
 
     __slots__ = ("__weakref__", "_path", "_variables", "fiber", "program", "system")
@@ -81,7 +88,7 @@ class ProgramRun(FiberOwner):
     def __init__(self, system: System, program: Program[Any, Any, Any]) -> None:
         self.system: System = system
         self.program: Program[Any, Any, Any] = program
-        self.fiber: Fiber = system.new_fiber(system.table, self)
+        self.fiber: Fiber[Sender] = system.new_fiber(system.table, self)
         self._path: str | None = None
         # The caller's context, copied when the run first waits.
         self._variables: Context | None = None
@@ -164,11 +171,11 @@ def result_for_caller(system: System, outcome: Exit[Any, Any]) -> Any:
     """Return a program's result, or raise its error in the code that has run the program."""
     if type(outcome) is Succeeded:
         return outcome.value
-    system.world.record_escaped_error(error_of(outcome))
+    system.world.observer.on_error_escaped(error_of(outcome))
     return answer_of(outcome)
 
 
-async def end_of(fiber: Fiber) -> Exit[Any, Any]:
+async def end_of(fiber: Fiber[Sender]) -> Exit[Any, Any]:
     """Wait for a running program to finish. Cancelling this call interrupts the program.
 
     Raises:
@@ -184,7 +191,7 @@ async def end_of(fiber: Fiber) -> Exit[Any, Any]:
         raise
 
 
-def _future_of_end(fiber: Fiber) -> asyncio.Future[Exit[Any, Any]]:
+def _future_of_end(fiber: Fiber[Sender]) -> asyncio.Future[Exit[Any, Any]]:
     future: asyncio.Future[Exit[Any, Any]] = fiber.owner.system.loop.create_future()
 
     def ended(outcome: Exit[Any, Any]) -> None:
@@ -195,14 +202,14 @@ def _future_of_end(fiber: Fiber) -> asyncio.Future[Exit[Any, Any]]:
     return future
 
 
-def actor_of(fiber: Fiber, operation: str, instead: str) -> Cell:
+def actor_of(fiber: Fiber[Sender], operation: str, instead: str) -> Cell:
     """Return the actor that runs a fiber, for an operation that only actors may perform.
 
     Raises:
         RuntimeError: If the fiber runs outside of an actor. The error message ends with *instead*,
             which should suggest an alternative.
     """
-    cell: Cell | None = getattr(fiber.owner, "front", None)  # a `ProgramRun` has no `front`
-    if cell is None:
-        raise RuntimeError(f"{operation}: {fiber.owner.full_path} is not an actor and {instead}")
-    return cell
+    owner = fiber.owner
+    if isinstance(owner, ProgramRun):
+        raise RuntimeError(f"{operation}: {owner.full_path} is not an actor and {instead}")  # noqa: TRY004 - no argument is wrong
+    return owner.front

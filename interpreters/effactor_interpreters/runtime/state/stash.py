@@ -32,9 +32,10 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.mailbox import CellMailbox
     from effactor_interpreters.runtime.state.replies import Reply
+    from effactor_interpreters.runtime.state.runs import Sender
 
 
-def _stash(_operation: object, fiber: Fiber) -> None:
+def _stash(_operation: object, fiber: Fiber[Sender]) -> None:
     """Mark the message that is being handled; it is stashed when its program has ended."""
     owner = fiber.owner
     if getattr(owner, "handling", NO_MESSAGE) is NO_MESSAGE:
@@ -65,10 +66,10 @@ def _stash(_operation: object, fiber: Fiber) -> None:
             f"stash: {owner.full_path} runs on a host, and its mailbox is at home; keep the "
             "message in the actor's state instead"
         )
-    owner.handling = STASHED
+    cell.handling = STASHED
 
 
-def _unstash_all(_operation: object, fiber: Fiber) -> int:
+def _unstash_all(_operation: object, fiber: Fiber[Sender]) -> int:
     """Return the stashed messages to the mailbox. The result is their number."""
     instead = (
         "has no mailbox; return unstash_all() from a handler of the actor that stashed the messages"
@@ -76,7 +77,7 @@ def _unstash_all(_operation: object, fiber: Fiber) -> int:
     return unstash_all(actor_of(fiber, "unstash_all", instead))
 
 
-STASHING: Final[dict[type[Any], Callable[[Any, Fiber], Any]]] = {
+STASHING: Final[dict[type[Any], Callable[[Any, Fiber[Sender]], Any]]] = {
     Stash: _stash,
     UnstashAll: _unstash_all,
 }

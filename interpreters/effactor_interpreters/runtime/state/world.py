@@ -1,6 +1,19 @@
-"""`World`: the interface through which the runtime gets time, timers, randomness and delivery.
+"""`World`: all that the actor runtime needs from outside itself, such as time and delivery.
 
-`LiveWorld` and `SimulatedWorld` implement it. So the same runtime runs in both.
+`LiveWorld` and `SimulatedWorld` implement it. So the same runtime runs in both. You need a new
+world only to run real actors under other rules. To give programs a new meaning, see
+`fibers/owner.py`.
+
+`World` stands at the end of this module. It is the sum of one small protocol for each purpose:
+
+* `Time` and `RandomSource`: what would differ from one run to the next
+* `Scheduling`: the event loop
+* `MessageRoute` and `ReplyRoute`: the way of a message to its actor, and of the reply back
+* `Stopping`: when handlers are cancelled and actors stop
+* `UserCalls` and `Environment`: the user's functions; databases, servers and other processes
+
+The runtime depends on the result or the effect of each of these methods. What it only reports goes
+to the world's `RuntimeObserver`, whose methods are optional.
 """
 
 from __future__ import annotations
@@ -19,14 +32,14 @@ if TYPE_CHECKING:
     from random import Random
     from uuid import UUID
 
-    from effactor.actors._errors import ActorStopped, Deadlock, HandlerFailed
+    from effactor.actors._errors import Deadlock
     from effactor.actors._ref import HowToStop
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.envelope import MessageEnvelope
     from effactor_interpreters.runtime.state.hosts import Hosts, RunningHost
     from effactor_interpreters.runtime.state.parts import Part
-    from effactor_interpreters.runtime.state.replicas import KillableReplica, ReplicaState
     from effactor_interpreters.runtime.state.replies import Reply
+    from effactor_interpreters.runtime.state.runtime_observer import RuntimeObserver
     from effactor_interpreters.runtime.state.stream_observer import StreamObserver
     from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.runtime.state.system_names import SystemNames
@@ -44,35 +57,8 @@ class LoopEnd(Protocol):
         """End the system: its loop has closed."""
 
 
-class World(Protocol):
-    """Time, randomness, scheduling and delivery.
-
-    The flags `inline`, `direct` and `instant` enable fast paths. The simulator sets none of them,
-    because there each message is an event of its own.
-
-    Attributes:
-        inline: Whether an idle actor may handle an ask on the sender's stack.
-        direct: Whether a sender may put its message into the mailbox without `deliver`.
-        instant: Whether delivery is immediate, so that an idle actor may stop without a
-            `StopRequest`.
-        is_simulated: Whether the simulator controls the order of events.
-        reaches_servers: Whether real servers are contacted. The simulator uses in-memory stores
-            instead.
-        names: Generates names for unnamed systems.
-    """
-
-    inline: bool
-    direct: bool
-    instant: bool
-    is_simulated: bool
-    reaches_servers: bool
-    names: SystemNames
-
-    @property
-    def stream_observer(self) -> StreamObserver | None:
-        """The simulator's view of stream agents, or None in production."""
-
-    # ------------------------------------------------------------ time and randomness
+class Time(Protocol):
+    """The clocks and the timers."""
 
     def clock(self) -> float:
         """Return the time of a monotonic clock, in seconds."""
@@ -82,14 +68,6 @@ class World(Protocol):
         """Return the time of day, in UTC."""
         ...
 
-    def on_time_compared(self, seconds_left: float) -> None:
-        """Tell the simulator that a decision depends on a time limit that has no timer.
-
-        Args:
-            seconds_left: The time until the limit. It is negative if the limit has passed,
-                and 0 if any time could be the limit.
-        """
-
     def call_later(self, seconds: float, callback: Callable[[], None], what: str) -> TimerHandle:
         """Call *callback* after *seconds*.
 
@@ -98,6 +76,10 @@ class World(Protocol):
                 timer: see `fibers/timer_labels.py`.
         """
         ...
+
+
+class RandomSource(Protocol):
+    """Random numbers and ids. The simulator derives them all from its seed."""
 
     @property
     def random(self) -> Random:
@@ -116,7 +98,9 @@ class World(Protocol):
         """Generate 32 hexadecimal digits that no id and no random number of a program reveals."""
         ...
 
-    # ------------------------------------------------------------ the event loop and threads
+
+class Scheduling(Protocol):
+    """The event loop on which actors run, and the way to it from other threads."""
 
     def loop(self) -> asyncio.AbstractEventLoop:
         """Return the event loop on which handlers' coroutines run."""
@@ -148,7 +132,13 @@ class World(Protocol):
         """
         ...
 
-    # ------------------------------------------------------------ messages and replies
+
+class MessageRoute(Protocol):
+    """How a message gets into a mailbox.
+
+    Live, it is there as soon as it is sent. In the simulator it is *in transit* until the search
+    lets it arrive.
+    """
 
     def deliver(self, cell: Cell, item: object, *, urgent: bool = False) -> None:
         """Deliver an item to an actor. An *urgent* stop request goes ahead of all other items."""
@@ -166,6 +156,18 @@ class World(Protocol):
     def wake(self, cell: Cell) -> None:
         """Schedule an actor to handle the messages that have arrived in its `MessageQueue`."""
 
+    def count_in_transit(self, cell: Cell) -> int:
+        """Count the messages that were sent to *cell*, and have not reached its mailbox."""
+        ...
+
+    def take_in_transit(self, cell: Cell) -> list[object]:
+        """Remove and return, in order, the messages that are still in transit to *cell*."""
+        ...
+
+
+class ReplyRoute(Protocol):
+    """How the outcome of an ask gets back to the asker, and how an ask ends without one."""
+
     def new_reply_future(self, cell: Cell) -> asyncio.Future[Any]:
         """Make the future in which a task awaits a reply. Cancelling it cancels the ask."""
         ...
@@ -180,20 +182,12 @@ class World(Protocol):
         """
         ...
 
-    def on_ask_cancelled(self, cell: Cell) -> None:
-        """Called when an ask to *cell* is cancelled or times out, so its message can be removed."""
-
-    def count_in_transit(self, cell: Cell) -> int:
-        """Count the messages that were sent to *cell*, and have not reached its mailbox."""
-        ...
-
-    def take_in_transit(self, cell: Cell) -> list[object]:
-        """Remove and return, in order, the messages that are still in transit to *cell*."""
-        ...
-
     def is_reply_in_transit(self, reply: object) -> bool:
         """Return whether an outcome for *reply* has been sent but has not arrived yet."""
         ...
+
+    def on_ask_cancelled(self, cell: Cell) -> None:
+        """Called when an ask to *cell* is cancelled or times out, so its message can be removed."""
 
     def breaks_deadlock_later(self, asker: Cell, target: Cell, deadlock: Deadlock) -> bool:
         """Return whether this world will break the deadlock later, by failing one of its actors.
@@ -201,6 +195,10 @@ class World(Protocol):
         If not, the caller must fail *asker* now.
         """
         ...
+
+
+class Stopping(Protocol):
+    """The moments at which actors stop, and the failures that no sender receives."""
 
     def cancel_handler(self, cell: Cell) -> None:
         """Cancel a killed actor's handler at its current `await`, or else at its next `await`."""
@@ -220,7 +218,9 @@ class World(Protocol):
         *restarts* says that the supervisor has already decided to restart the actor.
         """
 
-    # ------------------------------------------------------------ outside of the system
+
+class UserCalls(Protocol):
+    """The calls of `free_call` and `free_thread`, which a simulation may answer or fail."""
 
     def call(
         self, function: Callable[..., object], args: Sequence[object], kwargs: Mapping[str, object]
@@ -244,6 +244,10 @@ class World(Protocol):
     def step_hooks(self) -> StepHooks:
         """Return new hooks for the web framework that this process uses, if any."""
         ...
+
+
+class Environment(Protocol):
+    """Databases, servers, other processes and signals. The simulator has models of them."""
 
     def database(self, path: str) -> Database:
         """Open the database at *path*."""
@@ -278,44 +282,46 @@ class World(Protocol):
         """
         ...
 
-    # ------------------------------------------------------------ hooks for the simulator's records
 
-    def record_dead_letter(self, message: object, target: str, lost: str) -> None:
-        """Record a dead letter. The arguments are the same as for `System.dead_letter`."""
+class World(
+    Time,
+    RandomSource,
+    Scheduling,
+    MessageRoute,
+    ReplyRoute,
+    Stopping,
+    UserCalls,
+    Environment,
+    Protocol,
+):
+    """All that the runtime needs from outside itself.
 
-    def record_unknown_actor(self, what: str, path: str, error: ActorStopped) -> None:
-        """Record a tell, ask or stop (*what*) to a path that no actor has ever had."""
+    The flags `inline`, `direct` and `instant` enable fast paths. The simulator sets none of them,
+    because there each message is an event of its own.
 
-    def record_awaited_signal(self, run: str, name: str) -> None:
-        """Record that a durable run begins to wait for a signal."""
+    Attributes:
+        inline: Whether an idle actor may handle an ask on the sender's stack.
+        direct: Whether a sender may put its message into the mailbox without `deliver`.
+        instant: Whether delivery is immediate, so that an idle actor may stop without a
+            `StopRequest`.
+        is_simulated: Whether the simulator controls the order of events.
+        reaches_servers: Whether real servers are contacted. The simulator uses in-memory stores
+            instead.
+        names: Generates names for unnamed systems.
+    """
 
-    def record_failed_hook(self, cell: Cell, hook: str, error: BaseException) -> None:
-        """Record an exception of a hook that no caller receives."""
+    inline: bool
+    direct: bool
+    instant: bool
+    is_simulated: bool
+    reaches_servers: bool
+    names: SystemNames
 
-    def record_handler_failed(self, cell: Cell | None, failure: HandlerFailed) -> None:
-        """Record that a program gets *failure*. *cell* is None if a constructor raised."""
+    @property
+    def observer(self) -> RuntimeObserver:
+        """Is told of what needs no answer. `RuntimeObserver()` ignores everything."""
+        ...
 
-    def record_escaped_error(self, error: object) -> None:
-        """Record that *error* has ended a program, and so was not hidden by a fallback."""
-
-    def record_restart(self, cell: Cell, error: BaseException) -> None:
-        """Record that an actor was restarted because of *error*."""
-
-    def record_failed_cleanup(self, system: System, error: BaseException) -> None:
-        """Record a `CleanupFailed`, whether or not a program then catches it."""
-
-    def record_replica(self, system: System, replica: KillableReplica, state: ReplicaState) -> None:
-        """Record that a `Durable` has reached a new stage of its `async with` block."""
-
-    def record_owner(self, task: asyncio.Task[Any], system: System | None) -> None:
-        """Record that *task* dies if the simulator kills the process of *system*.
-
-        This applies regardless of who created the task. None means that the task belongs to no
-        system's process.
-        """
-
-    def record_task_of_run(self, task: asyncio.Task[Any], run: str) -> None:
-        """Record that *task* drives the durable run with the id *run*."""
-
-    def record_out_of_fuel(self, path: str) -> None:
-        """Record that the program at *path* ran for long without waiting, a possible livelock."""
+    @property
+    def stream_observer(self) -> StreamObserver | None:
+        """The simulator's view of stream agents, or None in production."""

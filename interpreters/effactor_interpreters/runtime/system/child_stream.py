@@ -6,8 +6,10 @@ from typing import TYPE_CHECKING, Any, cast, final
 
 from typing_extensions import override
 
+from effactor.actors._ask_tell_stop import Stop
 from effactor.actors._errors import AskTimeout
-from effactor.actors._ref import ActorRef, HowToStop, Join, Stop
+from effactor.actors._ref import ActorRef, HowToStop
+from effactor.actors._spawn_join_watch import Join
 from effactor.programs._operation import Operation
 from effactor.programs._program import Always, Ensure, FlatMap, Program, Pure
 from effactor.programs._structure import factory_name
@@ -27,6 +29,7 @@ if TYPE_CHECKING:
     from effactor.actors._ask_tell_stop import AskEphemeral
     from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.runtime.state.cell import Cell
+    from effactor_interpreters.runtime.state.runs import Sender
 
 
 @final
@@ -45,7 +48,7 @@ class StartChild(Operation[None, Any]):
         return f"spawn {factory_name(self.actor)} for one message"
 
 
-def start_child(operation: StartChild, fiber: Fiber) -> object:
+def start_child(operation: StartChild, fiber: Fiber[Sender]) -> object:
     """Run the `StartChild` operation."""
     ask = operation.ask
     cell = create_ephemeral(fiber.owner, ask.actor, ask.name, ask.message)

@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from effactor.programs._program import AnyProgram
     from effactor.programs._runs import StartIndependent
     from effactor_interpreters.fibers.fiber import Fiber
+    from effactor_interpreters.runtime.state.runs import Sender
     from effactor_interpreters.runtime.state.system import System
 
 
@@ -33,9 +34,9 @@ class ChosenRunIds(Part):
         self.ids: set[str] = set()
 
 
-def start_independent(operation: StartIndependent[str], fiber: Fiber) -> str:
+def start_independent(operation: StartIndependent[str], fiber: Fiber[Sender]) -> str:
     """Start a background run and return its id. Start nothing if the id was used before."""
-    system: System = fiber.owner.system
+    system = fiber.owner.system
     run_id = operation.id or f"{name_of(operation.call)}/{system.world.identity()}"
     # Like a fork, the new run inherits the effect handlers of the program that starts it.
     program = AmongHandlers(in_rounds(operation.call), fiber.effects, fiber.table)

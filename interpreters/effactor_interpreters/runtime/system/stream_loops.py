@@ -30,10 +30,11 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable
 
     from effactor_interpreters.fibers.fiber import Fiber
+    from effactor_interpreters.runtime.state.runs import Sender
     from effactor_interpreters.runtime.state.system import System
 
 
-def _open(operation: Open, fiber: Fiber) -> Opened:
+def _open(operation: Open, fiber: Fiber[Sender]) -> Opened:
     """Open a stream's source for reading."""
     system = fiber.owner.system
     source = operation.source
@@ -48,7 +49,7 @@ def _open(operation: Open, fiber: Fiber) -> Opened:
     return IterableSource(system.loop, origin)
 
 
-def _await_source(operation: AwaitSource, fiber: Fiber) -> object:
+def _await_source(operation: AwaitSource, fiber: Fiber[Sender]) -> object:
     """Call the source's function.
 
     If it returns an awaitable, suspend the fiber until it is done.
@@ -59,7 +60,7 @@ def _await_source(operation: AwaitSource, fiber: Fiber) -> object:
     return await_in_task(fiber, cast("Awaitable[object]", answer), operation)
 
 
-SOURCES: Final[dict[type[Any], Callable[[Any, Fiber], Any]]] = {
+SOURCES: Final[dict[type[Any], Callable[[Any, Fiber[Sender]], Any]]] = {
     Open: _open,
     AwaitSource: _await_source,
 }

@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.runs import Sender
 
 
-def _ask(operation: AskStream[Any, Any], fiber: Fiber) -> Replies[Any, Any]:
+def _ask(operation: AskStream[Any, Any], fiber: Fiber[Sender]) -> Replies[Any, Any]:
     """Send the ask. The stream is closed at the latest when the program's scope ends."""
     owner = fiber.owner
     system = owner.system
@@ -54,7 +54,9 @@ def _ask(operation: AskStream[Any, Any], fiber: Fiber) -> Replies[Any, Any]:
 class _FiberItemWait(FiberWait):
     """Lets a program wait for the stream's next item."""
 
-    def __init__(self, stream: StreamedReply, fiber: Fiber, target: Cell, message: object) -> None:
+    def __init__(
+        self, stream: StreamedReply, fiber: Fiber[Sender], target: Cell, message: object
+    ) -> None:
         super().__init__(fiber, target, message)
         self.stream = stream
 
@@ -77,7 +79,7 @@ class _FiberItemWait(FiberWait):
         return None if self.stream.has_pending_item else super().link()
 
 
-def _next_reply(operation: NextReply[Any, Any], fiber: Fiber) -> object:
+def _next_reply(operation: NextReply[Any, Any], fiber: Fiber[Sender]) -> object:
     """Return the next item, or wait for it."""
     stream: StreamedReply = operation.replies.stream
     stream.record_consumer(_consumer(fiber))
@@ -100,19 +102,19 @@ def _take_item(stream: StreamedReply) -> Maybe[object]:
     raise OperationFailed(error)
 
 
-def _consumer(fiber: Fiber) -> Party | None:
+def _consumer(fiber: Fiber[Sender]) -> Party | None:
     """Return the stream's consumer for deadlock detection, or None for a concurrent branch."""
-    owner: Sender = fiber.owner
+    owner = fiber.owner
     if fiber.parent is not None:
         return None
     return external_consumer(owner.system, owner) if isinstance(owner, ProgramRun) else owner
 
 
-def _close_replies(operation: CloseReplies, _fiber: Fiber) -> None:
+def _close_replies(operation: CloseReplies, _fiber: Fiber[Sender]) -> None:
     operation.replies.stream.close()
 
 
-STREAMING: Final[dict[type[Any], Callable[[Any, Fiber], Any]]] = {
+STREAMING: Final[dict[type[Any], Callable[[Any, Fiber[Sender]], Any]]] = {
     AskStream: _ask,
     NextReply: _next_reply,
     CloseReplies: _close_replies,

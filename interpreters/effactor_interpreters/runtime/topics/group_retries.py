@@ -330,7 +330,7 @@ class MessageAttempts:
         chance = system.world.random.random() if rules.pause._needs_chance else 0.0
         elapsed = system.loop.time() - self._began
         if rules.pause._needs_time:
-            system.world.on_time_compared(0)
+            system.world.observer.on_time_compared(0)
         decision = rules.pause._decide(self._schedule_state, cause, elapsed, chance)
         if decision is None:
             return None

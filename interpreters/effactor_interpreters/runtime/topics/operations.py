@@ -19,9 +19,10 @@ if TYPE_CHECKING:
 
     from effactor.actors._ref import ActorRef
     from effactor_interpreters.fibers.fiber import Fiber
+    from effactor_interpreters.runtime.state.runs import Sender
 
 
-def _publish(operation: Publish, fiber: Fiber) -> object:
+def _publish(operation: Publish, fiber: Fiber[Sender]) -> object:
     """Publish a message. If necessary, suspend the fiber until the broker has stored it."""
     system = fiber.owner.system
     held = held_sends(system)
@@ -38,13 +39,13 @@ def _publish(operation: Publish, fiber: Fiber) -> object:
     return await_in_task(fiber, stored, operation)
 
 
-def _subscribers(operation: Subscribers, fiber: Fiber) -> tuple[ActorRef[Any], ...]:
+def _subscribers(operation: Subscribers, fiber: Fiber[Sender]) -> tuple[ActorRef[Any], ...]:
     """List the actors that have subscribed."""
     subscribers = topics_of(fiber.owner.system).route(operation.topic.name)
     return tuple(subscriber.ref for subscriber in subscribers if isinstance(subscriber, Cell))
 
 
-def _subscribe(operation: Subscribe, fiber: Fiber) -> None:
+def _subscribe(operation: Subscribe, fiber: Fiber[Sender]) -> None:
     """Subscribe an actor to topics, or unsubscribe it if `operation.ends` is true."""
     owner = fiber.owner
     system = owner.system
@@ -69,13 +70,13 @@ def _subscribe(operation: Subscribe, fiber: Fiber) -> None:
         topics_of(system).subscribe(operation.subscription, cell)
 
 
-def _late(operation: Late, fiber: Fiber) -> None:
+def _late(operation: Late, fiber: Fiber[Sender]) -> None:
     """Record a dead letter for an item that arrived too late for a stream join."""
     system = fiber.owner.system
     system.dead_letter(operation.item, "join", operation.describe(), dead_letters.LATE)
 
 
-TOPICS: Final[dict[type[Any], Callable[[Any, Fiber], object]]] = {
+TOPICS: Final[dict[type[Any], Callable[[Any, Fiber[Sender]], object]]] = {
     Publish: _publish,
     Subscribers: _subscribers,
     Subscribe: _subscribe,

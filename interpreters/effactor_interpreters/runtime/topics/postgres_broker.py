@@ -116,7 +116,7 @@ class PostgresBackend(BrokerBackend):
         """Run *work* in a task of the system's process, until the system has shut down."""
         loop: asyncio.AbstractEventLoop = self._system.loop
         task = loop.create_task(work, name="broker", context=Context())
-        self._system.world.record_owner(task, self._system)
+        self._system.world.observer.on_task_of_system(task, self._system)
         self._tasks[task] = None
         task.add_done_callback(self._tasks.pop)
         return task

@@ -7,9 +7,8 @@ step.
 
 Invariants:
 
-* The turns of one actor or run happen in the order of the run queue. There are two exceptions. A
-  turn that could be part of a direct call in production is unordered (see `make_unordered`). And a
-  group of branches has its own queue for starting its first ephemeral ask and all later branches.
+* The turns of one actor or run happen in the order of the run queue. Only a turn that could be
+  part of a direct call in production is unordered: see `make_unordered`.
 * By default all turns come before any other event, as if the run queue were drained. A turn that
   was overtaken comes last from then on, so one deviation lets a whole chain of asks pass it.
 * Time does not pass while a turn may happen.

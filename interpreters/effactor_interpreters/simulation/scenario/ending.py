@@ -129,7 +129,8 @@ def _sleepers(world: SimulatedWorld, paths: set[str]) -> Iterator[tuple[str, str
 def note_what_is_awaited(world: SimulatedWorld, failure: AssertionError | Deadlock) -> None:
     """Name the signals of a deadlock, or an actor's work that an `assert` has not waited for."""
     if isinstance(failure, Deadlock):
-        for run, name in world.record.awaited_signals.items():
+        for run, names in world.record.awaited_signals.items():
+            name = names[-1]
             note(failure, f"the latest signal that the run {run!r} has waited for is {name!r}")
     # An error with notes comes from a handler or a step, and not from the test.
     elif type(failure) is AssertionError and not hasattr(failure, "__notes__"):

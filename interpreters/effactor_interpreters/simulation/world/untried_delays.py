@@ -68,7 +68,7 @@ _BOOKKEEPING: Final = (
     "effactor_interpreters.simulation.",
 )
 """The packages that read the clock for a timer or a timestamp. Where the runtime decides by the
-clock, it calls `World.on_time_compared`.
+clock, it calls `RuntimeObserver.on_time_compared`.
 """
 
 _USERS_OF_TIME: Final = (

@@ -183,7 +183,7 @@ class Execution:
     @property
     def awaited_signals(self) -> set[str]:
         """The names that the run which gets the sweep's signals has asked for."""
-        return self._world.awaited_signals.get(RUN, set())
+        return set(self._world.record.awaited_signals.get(RUN, ()))
 
     def run(self) -> SimulatedRun[Any]:
         """Run the trial. Call this within `guarded()`.
@@ -241,7 +241,7 @@ class Execution:
             await subject.set_up(system)
         task = asyncio.current_task()
         assert task is not None
-        world.record_owner(task, process)
+        world.observer.on_task_of_system(task, process)
         release = (subject.upgrade or subject.release) if self.crashes else subject.release
         self._prepare(system, release)
         self.has_started = True
@@ -300,7 +300,7 @@ class Execution:
         self.crashes.append(text)
         self.outages.on_crash_or_cancel()
         self.counter.close()
-        world.observer = None
+        world.execution = None
         world.record.note("crash", "/run", "/run", None)
         world.replicas.kill(world.replicas.process_of(self._latest.environment.system))
         world.participants.clients.forget_steps()

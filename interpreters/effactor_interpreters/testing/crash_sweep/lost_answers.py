@@ -5,9 +5,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final, Literal
 
 from effactor._internal.exception_parts import ExceptionParts, put_together
-from effactor.actors._ask_tell_stop import AskEphemeral
+from effactor.actors._ask_tell_stop import Ask, AskEphemeral
 from effactor.actors._errors import AskTimeout
-from effactor.actors._ref import Ask
 from effactor.programs._call import Call
 from effactor.programs._errors import Timeout
 from effactor.programs._exits import Died, FailedWith

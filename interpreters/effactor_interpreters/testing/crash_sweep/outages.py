@@ -24,8 +24,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple, final
 
 from effactor._internal.errors import EffactorError
 from effactor._internal.quoting import class_of
-from effactor.actors._ask_tell_stop import AskEphemeral
-from effactor.actors._ref import Ask
+from effactor.actors._ask_tell_stop import Ask, AskEphemeral
 from effactor.programs._call import Call
 from effactor.programs._effects import Perform
 from effactor.programs._errors import Timeout

@@ -94,13 +94,12 @@ class RunRound(NamedTuple):
 
 @final
 class SweptWorld(SimulatedWorld):
-    """A simulated world without delays, which reports each step to an observer.
+    """A simulated world without delays, which reports each step to an `Execution`.
 
     Attributes:
         disk: The database that stores the durable runs.
         durable: The latest process's `Durable`.
-        observer: The trial's callbacks, or None while no faults may be injected.
-        awaited_signals: For each run, the signals that it has asked for, even if they were there.
+        execution: The trial's callbacks, or None while no faults may be injected.
     """
 
     durable: Durable
@@ -111,32 +110,26 @@ class SweptWorld(SimulatedWorld):
         super().__init__(ChoiceLog(UniformRandom(str(seed))), seed, conditions, max_refuels)
         self.disk: SweptDatabase = SweptDatabase(FILE)
         self.databases[FILE] = self.disk
-        self.observer: Execution | None = None
-        self.awaited_signals: dict[str, set[str]] = {}
-
-    @override
-    def record_awaited_signal(self, run: str, name: str) -> None:
-        super().record_awaited_signal(run, name)
-        self.awaited_signals.setdefault(run, set()).add(name)
+        self.execution: Execution | None = None
 
     @contextmanager
-    def observed_by(self, observer: Execution) -> Generator[None]:
-        """Report all steps and transactions to *observer* for the duration of the block."""
-        self.observer = observer
+    def observed_by(self, execution: Execution) -> Generator[None]:
+        """Report all steps and transactions to *execution* for the duration of the block."""
+        self.execution = execution
         try:
             yield
         finally:
-            self.observer = None
+            self.execution = None
 
     @override
     def step(self, *, timers: bool = True) -> bool:
-        """Run one simulation step, and then call the observer's `after_step`."""
+        """Run one simulation step, and then call the execution's `after_step`."""
         has_moved = super().step(timers=timers)
         if self.record.has_ended:
             # Raise `ProcessDied` again, in case a coroutine of the crashed process has caught it.
             raise ProcessDied
-        if self.observer is not None:
-            has_moved = self.observer.after_step(is_idle=not has_moved)
+        if self.execution is not None:
+            has_moved = self.execution.after_step(is_idle=not has_moved)
         return has_moved
 
 
@@ -323,8 +316,8 @@ class SweptDatabase(SimulatedPostgres):
         if has_others or not world.counters.steps % _STEPS_BETWEEN_TURNS:
             await asyncio.sleep(0)
         with suppress(ProcessDied):
-            if writes and world.observer is not None:
-                return world.observer.transact(transaction)
+            if writes and world.execution is not None:
+                return world.execution.transact(transaction)
             if not world.record.has_ended:
                 return transaction.commit()
         return await asyncio.Future[A]()  # the process is dead, so block forever

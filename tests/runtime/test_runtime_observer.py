@@ -1,0 +1,27 @@
+"""What the runtime only reports goes to an observer, which a world need not implement."""
+
+from __future__ import annotations
+
+import inspect
+
+import pytest
+
+from effactor_interpreters.live.world import LiveWorld
+from effactor_interpreters.runtime.state.runtime_observer import RuntimeObserver
+from effactor_interpreters.simulation.stepping.observing import SimulationObserver
+
+METHODS = [name for name in vars(RuntimeObserver) if not name.startswith("_")]
+
+
+def test_production_has_the_observer_that_ignores_everything() -> None:
+    assert type(LiveWorld().observer) is RuntimeObserver
+
+
+@pytest.mark.parametrize("name", METHODS)
+def test_an_observer_returns_nothing_on_which_the_runtime_could_depend(name: str) -> None:
+    for observer in (RuntimeObserver, SimulationObserver):
+        assert inspect.get_annotations(getattr(observer, name))["return"] == "None"
+
+
+def test_the_simulator_uses_all_that_the_runtime_reports() -> None:
+    assert set(METHODS) <= vars(SimulationObserver).keys()
