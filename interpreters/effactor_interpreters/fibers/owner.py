@@ -1,15 +1,28 @@
 """`FiberOwner`: what the program engine needs from an interpreter.
 
-An interpreter gives the engine two things, as in `Fiber(table, owner)`:
+An interpreter gives the engine a table and an owner, as in `Fiber(table, owner)`, and runs a loop.
 
-* A *table* says what each operation means. It maps the class of an operation to a function
-  `(operation, fiber)`. That function returns the result, raises `OperationFailed`, or returns
-  `fiber.wait(pending)` and calls `fiber.resume` later. Begin with `ENGINE` of `synchronous.py`,
-  which has the nodes that mean the same everywhere, such as `gather`, `fork` and `timeout`.
-* An *owner* says when fibers run and what time it is. It implements the protocol below.
+**The table** maps the class of each operation to a function `(operation, fiber)`. An operation that
+it lacks ends the program with `NoInterpreter`. A function does one of three things:
 
-Then the interpreter calls `fiber.start(program)`, and runs woken fibers and timers until the fiber
-has an `outcome`. `run_free` of `synchronous.py` is the smallest complete example.
+* It returns the operation's result.
+* It raises `OperationFailed` of `outcomes.py` for a declared failure. Other exceptions are defects.
+* It returns `fiber.wait(pending)`, with a `Pending` as below. Later, and never before `wait`, it
+  calls `resume`, `resume_failed` or `resume_died` of the fiber. `sleep` of `timeouts.py` is the
+  smallest example.
+
+Begin with `ENGINE` of `synchronous.py`, which has the nodes that mean the same everywhere, such as
+`gather`, `fork` and `.timeout()`. It has no operation on actors, clocks or functions. So add
+`Sleep: sleep` yourself, and let your function for `Ask` enforce the ask's own `time_limit`.
+`dry_run/operations.py` has a complete table.
+
+**The owner** says when fibers run and what time it is. It implements `FiberOwner`.
+
+**The loop** calls `fiber.start(program)`, and then runs woken fibers and timers until the fiber has
+an `outcome`, which is an `Exit`. If nothing is left to run before that, the program is deadlocked.
+At the end it calls `fiber.abandon()`, which closes what is still open. `VirtualOwner.run` of
+`synchronous.py` is such a loop. `run_free` beside it shows how to turn the outcome into a result,
+and how to begin the next round of a program that returns `Again`.
 
 The engine uses nothing else of an owner. A function of your own table may need more: it then takes
 a `Fiber[YourOwner]`, as the runtime's functions take a `Fiber[Sender]`.
@@ -68,7 +81,7 @@ class FiberOwner(Protocol):
 
     @property
     def coordination(self) -> Contents:
-        """The contents of queues, semaphores and limits. Owners that share it can cooperate."""
+        """The contents of queues, semaphores and limits. A new `Contents()` will do."""
         ...
 
     # ------------------------------------------------------------ errors and reports
@@ -92,3 +105,25 @@ class FiberOwner(Protocol):
 
     def on_cleanup_failed(self, error: CleanupFailed, /) -> None:
         """Take note of a finalizer's error. The engine has logged it, and will also raise it."""
+
+
+class Pending(Protocol):
+    """Something that a suspended fiber is waiting for, such as a reply or a timer.
+
+    A wait for other fibers also has a method `branches`, which returns the unfinished fibers.
+    `_cancel_wait` has an underscore, because the public class `Request` implements it.
+    """
+
+    def _cancel_wait(self) -> bool:
+        """Cancel the wait, because the fiber was interrupted and no longer needs the result.
+
+        Returns:
+            True if the fiber may continue immediately. This wait must then never resume it, because
+            the result would go to the fiber's next wait. False if this wait will resume the fiber
+            later, when the awaited work has ended.
+        """
+        ...
+
+    def describe(self) -> str:
+        """Describe the awaited thing for reports, for example `/b (Ping)`."""
+        ...
