@@ -33,6 +33,7 @@ from effactor.actors import stash, unstash_all
 from effactor.errors import ActorStopped, AskFailed, AskTimeout, Deadlock, Failed
 from effactor.interpreters import Simulation, explore, simulate
 from effactor.programs import Fiber
+from effactor_interpreters.runtime.state.system import MAX_DEPTH
 from effactor_interpreters.runtime.system.actor_system import system_of
 
 
@@ -411,7 +412,7 @@ def test_a_hook_may_put_back(world: World) -> None:
 
 
 class Deep(Actor[Enter]):
-    """Asks the next of a long row, so that the last is handled too deep on the stack."""
+    """Asks the next of a long row, so that the last is handled deep on the stack."""
 
     def __init__(self, following: ActorRef[Any]) -> None:
         self.following = following
@@ -421,10 +422,11 @@ class Deep(Actor[Enter]):
         return await self.following.ask(message)
 
 
-async def test_it_works_however_deep_on_the_stack(system: ActorSystem) -> None:
+@pytest.mark.parametrize("relays", [MAX_DEPTH - 1, MAX_DEPTH])
+async def test_it_works_however_deep_on_the_stack(system: ActorSystem, relays: int) -> None:
     door: ActorRef[Any] = await system.spawn(Door, "door")
     first = door
-    for _ in range(80):
+    for _ in range(relays):
         following = first
         first = await system.spawn(lambda following=following: Deep(following))  # type: ignore[misc]
     asks = await knock(first, "ann")

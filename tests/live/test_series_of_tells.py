@@ -172,7 +172,6 @@ async def test_one_sender_tells_at_most_256_messages_in_a_turn_of_the_loop(
 async def test_a_flood_of_tells_does_not_starve_the_asks_of_new_actors() -> None:
     async with ActorSystem() as system:
         asks = gather([free_ask(Sink, 1), free_ask(Sink, 2)])
-        await system.run_free(asks)  # the shortcut needs a class that has had a message
         meter = Meter(await send_to("bounded", system))
         caller = await system.spawn(Caller)
         for _ in range(40):

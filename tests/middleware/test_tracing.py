@@ -105,6 +105,22 @@ def test_a_span_has_that_of_its_sender_as_parent(world: World) -> None:
     assert traced.tree() == [*within, *asked, "request", *ORDERED, "handle Order"]
 
 
+def test_the_program_that_a_handler_returns_has_no_span_beside_its_message(world: World) -> None:
+    traced = Traced()
+
+    class Clerk(Actor[str]):
+        def on_receive(self, message: str) -> object:
+            return pure(message).map(str.upper)
+
+    async def body(system: ActorSystem) -> None:
+        trace_messages(system, traced.provider)
+        clerk = await system.spawn(Clerk)
+        await clerk.ask("tea")
+
+    world.run(body)
+    assert traced.tree() == ["handle str"]
+
+
 def test_concurrent_messages_have_their_own_parents(world: World) -> None:
     traced = Traced()
 

@@ -153,7 +153,7 @@ def test_a_handler_of_all_operations_gets_no_internal_steps(world: World, surrou
 
 
 @everywhere
-def test_ephemeral_asks_take_no_shortcut_past_a_handler(world: World, surround: Any) -> None:
+def test_a_handler_gets_the_asks_of_ephemeral_actors(world: World, surround: Any) -> None:
     rewritten = handle(AskEphemeral)(lambda ask: ask.map(str))(
         surround(free_ask(Doubler, Double(1)))
     )

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import asyncio
+import gc
 import pickle
+import weakref
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
@@ -22,6 +24,7 @@ from effactor import (
     gather,
     handler,
     race,
+    traverse,
 )
 from effactor.errors import ActorStopped, AskFailed, AskTimeout, HandlerFailed
 from effactor.interpreters import dry_run, explore, simulate, step
@@ -447,3 +450,43 @@ def test_a_search_finds_all_that_two_at_once_may_do() -> None:
     assert verdict.ok, verdict
     assert verdict.bound == 3
     assert seen == {2, 3, 5}
+
+
+class Report:
+    """A reply that can be watched with a weak reference."""
+
+
+class Reporter(Actor[float]):
+    async def on_receive(self, message: float) -> Report:
+        if message:
+            await asyncio.sleep(message)
+        return Report()
+
+
+def ask_for_report(seconds: float) -> Program[weakref.ref[Report], Any]:
+    return free_ask(Reporter, seconds).map(weakref.ref)
+
+
+@pytest.mark.parametrize("seconds", [0, 0.001])
+async def test_a_reply_is_freed_without_the_garbage_collector(seconds: float) -> None:
+    gc.disable()
+    try:
+        async with ActorSystem() as system:
+            reports = traverse([seconds] * 3, ask_for_report, concurrency=1)
+            assert [report() for report in await system.run_free(reports)] == [None] * 3
+    finally:
+        gc.enable()
+
+
+async def test_a_child_in_a_race_may_ask_its_parent_without_a_deadlock(system: ActorSystem) -> None:
+    class Child(Actor[ActorRef[str]]):
+        async def on_receive(self, message: ActorRef[str]) -> object:
+            return await message.ask("from the child")
+
+    class Parent(Actor[str]):
+        def on_receive(self, message: str) -> Program[object, Any]:
+            child = free_ask(Child, self.context.self_ref)
+            return race(child, free_sleep(1).map(lambda _: "slept"))
+
+    parent = await system.spawn(Parent)
+    assert await parent.ask("begin") == "slept"

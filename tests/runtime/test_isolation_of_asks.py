@@ -175,11 +175,10 @@ async def test_a_callers_timeout_does_not_reach_an_ephemeral_actor_of_the_handle
 ) -> None:
     waits: list[int] = []
     delegator = await system.spawn(lambda: Delegator(waits))
-    await delegator.ask("warm up")  # from now on, an ephemeral ask may take a shortcut
     with pytest.raises(AskTimeout):
         await delegator.ask("work", timeout=5)
     await asyncio.sleep(100)
-    assert waits == [50, 50]
+    assert waits == [50]
 
 
 async def test_an_ask_does_not_overtake_what_another_thread_has_told() -> None:

@@ -219,7 +219,6 @@ async def test_an_ephemeral_child_that_replies_at_once_is_configured(system: Act
 
     parent = await system.spawn(Parent, "parent")
     part = system_of(system).parts.attach(Configurer())
-    # The shortcut for such children is only taken once the handler of a type of message is known.
     assert await parent.ask(1) == 1
     assert await parent.ask(2) == 2
     assert part.paths == ["/parent/Echo#1", "/parent/Echo#2"]

@@ -31,7 +31,6 @@ from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.envelope import MessageEnvelope, item_of
 from effactor_interpreters.runtime.state.mailbox import start_expiry_timer
 from effactor_interpreters.runtime.state.replies import TAKING, Callback, Wait, outcome
-from effactor_interpreters.runtime.state.system import MAX_DEPTH
 from effactor_interpreters.runtime.turns.turn import IDLE, QUEUED, STOPPED
 
 if TYPE_CHECKING:
@@ -132,12 +131,6 @@ Up to this number, a stream wakes every consumer for each item, and removes fini
 whenever a new consumer arrives.
 """
 
-_IDLE_DRIVERS_FOR_INLINE: Final = MAX_DEPTH - 12
-"""How many idle drivers the system's pool must have for a direct call to a streaming handler. With
-fewer, we queue the ask. Each nested ask takes one driver from the pool, so this limits the depth of
-the call stack.
-"""
-
 
 def _no_task() -> None:
     """Return None, like a dead weak reference. Used when the consumer's task is unknown."""
@@ -191,12 +184,7 @@ class StreamedReply:
             self.at_end.append(call_when_stopped(sender.front, lambda _: self.close(), self.done))
         self.cell.system.world.deliver(self.cell, item_of(envelope, self))
         start_expiry_timer(envelope, self)
-        # Call the handler directly, so that its first items are available immediately. This costs
-        # 15 stack frames, so skip it if asks are already deeply nested. `pool` holds the idle
-        # coroutines that run handlers. Each nested ask occupies one, so few are left when the
-        # nesting is deep.
-        if len(self.cell.system.pool) >= _IDLE_DRIVERS_FOR_INLINE:
-            run_inline(self.cell)
+        run_inline(self.cell)  # so that the handler's first items are available immediately
 
     # ------------------------------------------------------------ the future-like interface
 

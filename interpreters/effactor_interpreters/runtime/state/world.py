@@ -13,7 +13,8 @@ world only to run real actors under other rules. To give programs a new meaning,
 * `UserCalls` and `Environment`: the user's functions; databases, servers and other processes
 
 The runtime depends on the result or the effect of each of these methods. What it only reports goes
-to the world's `RuntimeObserver`, whose methods are optional.
+to the world's `RuntimeObserver`, whose methods are optional. Stream agents are a library above the
+runtime. They report to the simulator through `stream_observer`, which is None in other worlds.
 """
 
 from __future__ import annotations

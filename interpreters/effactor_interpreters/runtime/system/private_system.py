@@ -46,9 +46,8 @@ class PrivateSystem(System):
     """
 
     def __init__(self) -> None:
-        # Queue all asks instead of calling handlers directly. The nesting limit is per system, so a
-        # chain of private systems could overflow the stack. It also saves memory, because the
-        # system then needs only one driver.
+        # Queue all asks instead of calling handlers directly, so that the system needs only one
+        # driver. A program may have many private systems.
         world = default_world(inline=False)
         self._number: int = world.names.private()
         super().__init__(f"private-{self._number}", world, WIRING)

@@ -14,9 +14,6 @@ Invariants:
   if the run queue has paused the slice after many tells.
 * Between two turns of the loop, asks get one slice, plus a short remainder of the previous slice.
 * Only code on the loop gets time. Other threads and loops take the slow path, which refuses them.
-* The asks of a handler are charged to the task that called the handler.
-* An actor of another system gets no time. Each system limits only the nesting of its own handlers,
-  so a chain of asks through many systems would otherwise overflow the stack.
 
 Rejected:
 
@@ -67,7 +64,6 @@ class TimeSlice:
         "_asker",
         "_awaits_loop",
         "_deadline",
-        "_is_foreign_actor",
         "_loop",
         "_paused_thread",
         "_thread",
@@ -82,7 +78,6 @@ class TimeSlice:
         self.is_paused: bool = False
         self._deadline = 0.0
         self._loop: AbstractEventLoop
-        self._is_foreign_actor: Callable[[object], bool]
         self._thread: int | None = None
         # The value that `_thread` had before `pause` cleared it. `resume` restores this value.
         self._paused_thread: int | None = None
@@ -91,17 +86,8 @@ class TimeSlice:
         self._asker: Callable[[], object] = object
         self._awaits_loop = False  # true from the start of a slice until the event loop next runs
 
-    def enable(
-        self,
-        loop: AbstractEventLoop,
-        clock: Callable[[], float],
-        is_foreign_actor: Callable[[object], bool],
-    ) -> None:
-        """Allow inline asks in the calling thread, which must be running *loop*.
-
-        *is_foreign_actor* says whether asyncio's current task is an actor of another system.
-        """
-        self._is_foreign_actor = is_foreign_actor
+    def enable(self, loop: AbstractEventLoop, clock: Callable[[], float]) -> None:
+        """Allow inline asks in the calling thread, which must be running *loop*."""
         self._loop = loop
         self._thread = get_ident()
         self.clock = clock
@@ -131,18 +117,17 @@ class TimeSlice:
         task = current_tasks.get(self._loop)
         if task is None and running_loop() is not self._loop:
             return False  # the caller is not running on our event loop
-        if task is not self._asker():
-            if isinstance(task, Future):
-                # A different task is asking. Use a weak reference, so that we do not keep a
-                # finished task and its result alive.
-                self._asker = ref(task)  # pyright: ignore[reportUnknownArgumentType]
-                # The time since the previous task's last ask should not use up the budget, so
-                # extend the deadline by that much.
-                now = self.clock()
-                self._deadline += now - self.now
-                self.now = now
-            elif task is not None and self._is_foreign_actor(task):
-                return False
+        # Check whether the asking asyncio task has changed. An ask from inside a handler is not a
+        # change: `task` is then an actor instead of a `Future`, and its time is charged to the task
+        # that called the handler.
+        if task is not self._asker() and isinstance(task, Future):
+            # Use a weak reference, so that we do not keep a finished task and its result alive.
+            self._asker = ref(task)  # pyright: ignore[reportUnknownArgumentType]
+            now = self.clock()
+            # A different task is asking. The time since the previous task's last ask should not use
+            # up the budget, so extend the deadline by that much.
+            self._deadline += now - self.now
+            self.now = now
         return self.now < self._deadline or self._begin_next()
 
     def _begin_next(self) -> bool:
