@@ -60,7 +60,7 @@ def is_decorator(place: Place) -> bool:
 
 def calls_a_name(place: Place) -> bool:
     """Take `free_ask(...)`, but not `free_ask(...).retry(...)`, which begins with the same text."""
-    return isinstance(place.node.func, ast.Name)
+    return isinstance(place.node, ast.Call) and isinstance(place.node.func, ast.Name)
 
 
 def is_last_statement(place: Place) -> bool:
@@ -231,9 +231,12 @@ def _places(file: str, node: ast.AST, parents: tuple[ast.AST, ...] = ()) -> Iter
 def _lines_of(place: Place) -> range:
     node = place.node
     if is_decorator(place):
-        return range(node.lineno, place.parents[-1].lineno + 1)
+        definition = place.parents[-1]
+        assert isinstance(definition, ast.stmt)
+        return range(node.lineno, definition.lineno + 1)
     if isinstance(node, ast.FunctionDef):
         return range(node.lineno, node.lineno + 1)
+    assert node.end_lineno is not None
     return range(node.lineno, node.end_lineno + 1)
 
 
@@ -242,20 +245,23 @@ def _planted(kind: Kind, place: Place, source: str) -> str | None:
     if not isinstance(place.node, kind.node) or not kind.applies(place):
         return None
     lines = source.splitlines(keepends=True)
+    assert place.node.end_lineno is not None
+    assert place.node.end_col_offset is not None
     start = len("".join(lines[: place.node.lineno - 1])) + place.node.col_offset
-    match = re.match(kind.right, ast.get_source_segment(source, place.node))
+    end = len("".join(lines[: place.node.end_lineno - 1])) + place.node.end_col_offset
+    match = re.match(kind.right, source[start:end])  # `ast.get_source_segment` is slow
     if match is None:
         return None
     return source[:start] + match.expand(kind.wrong) + source[start + match.end() :]
 
 
-def mutants_of(application: Application) -> Iterator[Mutant]:
+def mutants_of(application: Application, kinds: list[Kind]) -> Iterator[Mutant]:
     """Plant each mistake at each place where it applies."""
     for file in application.targets:
         source = application.files[file]
         assert source.isascii(), "the columns of `ast` count bytes"
         for place in _places(file, ast.parse(source)):
-            for kind in KINDS:
+            for kind in kinds:
                 if changed := _planted(kind, place, source):
                     compile(changed, file, "exec")  # a SyntaxError would be too easy to notice
                     yield Mutant(application, kind, place, _lines_of(place), changed)

@@ -1,6 +1,6 @@
 """Plant one mistake at a time in small applications, and see what pytest tells their author.
 
-    python tests/mistakes/mistake_oracle.py [--kind TEXT] [--application TEXT] [--sample] [--output]
+    python tests/mistakes/mistake_oracle.py [--kind TEXT ...] [--application TEXT ...] [--sample]
 
 prints a table by kind, and each mistake that is silent or misleading. The outcomes are:
 
@@ -15,50 +15,80 @@ application was installed from a wheel. The verdict and the source lines must be
 
 Each session of pytest and each live run is a fork of this process, which has imported all that they
 need. So run this module as a script, and not inside another session.
+
+No outcome depends on the speed of the machine:
+
+* A fork hangs if it needs more than `MAX_STEPS` steps, which `step_counter` counts.
+* A live run has the clocks of `virtual_time`. It also hangs if it lasts over `LIVE_SECONDS` there.
+* The sessions run without pytest-timeout and `time_limit`, so effactor limits its searches and
+  analyses only by steps. Hypothesis has no deadline, and does not check its own speed.
+* The simulator waits for its threads without its usual limit. A live run may start no thread.
+* A fork that is still there after `GUARD_SECONDS` is an error of the oracle, and has no outcome.
 """
 
 from __future__ import annotations
 
 import argparse
 import gc
+import inspect
 import json
 import os
 import re
-import resource
 import runpy
 import signal
 import sys
 import tempfile
+import threading
 import traceback
 from collections import Counter
 from collections.abc import Callable, Iterator
 from contextlib import chdir, contextmanager, redirect_stdout
 from functools import cache, partial
+from importlib import import_module
 from io import StringIO
 from pathlib import Path
-from typing import Final, Literal, NamedTuple, get_args
+from types import FrameType
+from typing import Any, Final, Literal, NamedTuple, NoReturn, get_args
+from unittest.mock import patch
 
 import pytest
-from hypothesis import Phase, settings
+from hypothesis import HealthCheck, Phase, settings
 from installed_wheels import install_wheel, source_lines_in
 from mistake_kinds import KINDS, Mutant, in_tests, mutants_of
 from mistaken_applications import APPLICATIONS, Application, Bug, Files
+from step_counter import call_after, count_steps_of_effactor, counting_loops_in
+from virtual_time import use_virtual_time
 
 Outcome = Literal["explained", "harmless", "misleading", "silent"]
 
-CPU_SECONDS: Final = 20
-# This ends only a run that waits forever. Beside the other tests of the gate, a run may get a
-# fifth of a core, and must still be able to use its `CPU_SECONDS`.
-PYTEST_SECONDS: Final = 5 * CPU_SECONDS
-LIVE_SECONDS: Final = 10
-"""After these times a process counts as hanging. The originals need at most a tenth of them."""
+MAX_STEPS: Final = 12_000_000
+"""The steps after which a fork counts as hanging. They take 13 to 23 s on one of CI's cores."""
 
+LIVE_SECONDS: Final = 10
+"""The virtual time after which a live run counts as hanging."""
+
+GUARD_SECONDS: Final = 600
+"""The real time after which we give up on a fork that blocks, or spins where no step is counted."""
+
+HANGS: Final = 100
+"""The exit status of a fork that has passed `MAX_STEPS` or `LIVE_SECONDS`."""
+_STARTS_A_THREAD: Final = 101
+
+# The `partial` keeps the real `os._exit`, which the simulator replaces during a run.
+_end_as_hanging: Final = partial(os._exit, HANGS)
+
+# By their modules, because `-p` would read the entry points of all packages in each fork.
+PLUGINS: Final = ("effactor_interpreters.testing.plugin", "_hypothesis_pytestplugin")
 OPTIONS: Final = (
-    *("-q", "--exitfirst", "--tb=short", "-oeffactor_schedules=20"),
-    *("-p", "effactor", "-p", "hypothesispytest", "-p", "no:cacheprovider"),
+    *("-q", "--exitfirst", "--tb=short", "-oeffactor_schedules=20", "-p", "no:cacheprovider"),
     "-Wignore::pytest.PytestAssertRewriteWarning",  # we have imported the plugins before
 )
 _ALL_FAILURES: Final = "--maxfail=0"
+_WAITS_FOR_THREADS: Final = "effactor_interpreters.simulation.sandbox.threads.handover"
+
+
+class NoOutcome(Exception):
+    """A fork has ended in a way that says nothing about its mistake."""
 
 
 class Result(NamedTuple):
@@ -97,10 +127,15 @@ def _inside_folder_with(files: Files) -> Iterator[None]:
     with tempfile.TemporaryDirectory() as folder, chdir(folder):
         for name, text in {**files, "pytest.ini": "[pytest]\n"}.items():
             Path(name).write_text(text, encoding="utf-8")
-        yield
+        with counting_loops_in(Path.cwd()):
+            yield
 
 
-def _in_fork(files: Files, function: Callable[[], int], seconds: int) -> Process:
+def _refuse_thread(_thread: threading.Thread) -> NoReturn:
+    os._exit(_STARTS_A_THREAD)
+
+
+def _in_fork(files: Files, function: Callable[[], int]) -> Process:
     with _inside_folder_with(files), tempfile.TemporaryFile("w+", encoding="utf-8") as output:
         sys.stdout.flush()
         pid = os.fork()
@@ -109,8 +144,8 @@ def _in_fork(files: Files, function: Callable[[], int], seconds: int) -> Process
             try:
                 os.dup2(output.fileno(), sys.stdout.fileno())
                 os.dup2(output.fileno(), sys.stderr.fileno())
-                resource.setrlimit(resource.RLIMIT_CPU, (CPU_SECONDS, CPU_SECONDS))
-                signal.alarm(seconds)
+                call_after(MAX_STEPS, _end_as_hanging)
+                signal.alarm(GUARD_SECONDS)
                 tempfile.tempdir = str(Path.cwd())  # for the web page of a failure
                 status = function()
             except Exception:
@@ -120,16 +155,28 @@ def _in_fork(files: Files, function: Callable[[], int], seconds: int) -> Process
                 os._exit(status)
         _, wait_status = os.waitpid(pid, 0)
         output.seek(0)
-        return Process(os.waitstatus_to_exitcode(wait_status), output.read())
+        process = Process(os.waitstatus_to_exitcode(wait_status), output.read())
+    if process.status < 0:
+        name = signal.Signals(-process.status).name
+        raise NoOutcome(f"{name} has ended a fork after this output:\n{process.output}")
+    if process.status == _STARTS_A_THREAD:
+        raise NoOutcome(f"a live run has started a thread after this output:\n{process.output}")
+    return process
 
 
 def _test_files(files: Files) -> list[str]:
     return [name for name in files if name.startswith("test")]
 
 
+def _session(*arguments: str) -> int:
+    plugins = [import_module(name) for name in PLUGINS]
+    never = 2 * GUARD_SECONDS
+    with patch.multiple(_WAITS_FOR_THREADS, THREAD_TIMEOUT=never, CHECK_INTERVAL=never):
+        return pytest.main([*OPTIONS, *arguments], plugins=plugins)
+
+
 def run_pytest(files: Files, *tests: str) -> Process:
-    arguments = [*OPTIONS, *(tests or _test_files(files))]
-    return _in_fork(files, partial(pytest.main, arguments), PYTEST_SECONDS)
+    return _in_fork(files, partial(_session, *(tests or _test_files(files))))
 
 
 def run_pytest_on_wheel(files: Files) -> Process:
@@ -138,9 +185,9 @@ def run_pytest_on_wheel(files: Files) -> Process:
     def run() -> int:
         application = {name: text for name, text in files.items() if name not in tests}
         sys.path.append(str(install_wheel(application, Path.cwd())))
-        return pytest.main([*OPTIONS, _ALL_FAILURES, *tests])
+        return _session(_ALL_FAILURES, *tests)
 
-    return _in_fork(tests, run, PYTEST_SECONDS)
+    return _in_fork(tests, run)
 
 
 def require_same_verdict_from_wheel(files: Files) -> None:
@@ -156,10 +203,12 @@ def run_live(files: Files) -> Process:
     def run() -> int:
         sys.path.insert(0, str(Path.cwd()))
         sys.stderr = StringIO()  # a line in the log is no effect
-        runpy.run_path("live.py")
+        use_virtual_time(LIVE_SECONDS, _end_as_hanging)
+        with patch.object(threading.Thread, "start", _refuse_thread):
+            runpy.run_path("live.py")
         return 0
 
-    return _in_fork(files, run, LIVE_SECONDS)
+    return _in_fork(files, run)
 
 
 class Oracle:
@@ -180,7 +229,7 @@ class Oracle:
         files = self._application.files
         lines: set[tuple[str, int]] = set()
 
-        def trace(frame, event, argument):  # noqa: ANN001, ANN202
+        def trace(frame: FrameType, _event: str, _argument: object) -> Callable[..., Any] | None:
             if not frame.f_code.co_filename.startswith(folder):
                 return None
             lines.add((frame.f_code.co_filename.removeprefix(folder), frame.f_lineno))
@@ -190,11 +239,13 @@ class Oracle:
         with _inside_folder_with(files), redirect_stdout(StringIO()) as output:
             folder = f"{Path.cwd()}{os.sep}"
             sys.settrace(trace)
-            status = pytest.main([*OPTIONS, *_test_files(files)])
+            status = _session(*_test_files(files))
             sys.settrace(None)
         assert Process(status, output.getvalue()).is_green, output.getvalue()
         for name in files:
             sys.modules.pop(name.removesuffix(".py"), None)
+        # This fills a cache of all modules, which pytest needs for the traceback of a failure.
+        inspect.getmodule(trace.__code__, "no such file")
         gc.collect()
         gc.freeze()  # or each fork would copy all memory when it collects garbage
         return lines
@@ -224,8 +275,8 @@ class Oracle:
 
     def result_of(self, mutant: Mutant) -> Result:
         session = run_pytest(mutant.files)
-        if session.status < 0:  # such as SIGXCPU or SIGALRM, at the limits of time
-            print(f"{signal.Signals(-session.status).name} has ended pytest: {mutant.kind.name}")
+        if session.status == HANGS:
+            print(f"pytest has needed over {MAX_STEPS:,} steps: {mutant.kind.name}")
         assert "NameError" not in session.output, "the mistake needs an import"
         outcome: Outcome
         if not session.is_green:
@@ -261,7 +312,7 @@ def is_explained(mutant: Mutant, output: str) -> bool:
 
 
 def sample_of(mutants: list[Mutant]) -> list[Mutant]:
-    """Take the last mistake of each kind. Our own applications come last, and are the quickest."""
+    """Take the last mistake of each kind."""
     last = {mutant.kind.name: mutant for mutant in mutants}
     return [mutant for mutant in mutants if last[mutant.kind.name] is mutant]
 
@@ -272,11 +323,13 @@ def results_of(mutants: list[Mutant]) -> Iterator[Result]:
             yield from map(Oracle(application).result_of, own)
 
 
-def compare_with_wheels(mutants: list[Mutant]) -> None:
+def compare_with_wheels(mutants: list[Mutant], *, seeds_bugs: bool) -> None:
     for application in APPLICATIONS:
         if own := [mutant.files for mutant in mutants if mutant.application is application]:
             Oracle(application)  # it imports all that the forks need
-            for files in *own, application.bugs[0].seeded_in(application.files):
+            if seeds_bugs:
+                own.append(application.bugs[0].seeded_in(application.files))
+            for files in own:
                 require_same_verdict_from_wheel(files)
 
 
@@ -289,28 +342,51 @@ def print_table(results: list[Result]) -> None:
             print(f"{name:32}", *(f"{counts[outcome] or '':>10}" for outcome in outcomes))
 
 
+def prepare_process() -> None:
+    """Configure effactor, pytest and Hypothesis for all sessions. Call this once, and first."""
+    count_steps_of_effactor()
+    os.environ["PYTEST_DISABLE_PLUGIN_AUTOLOAD"] = "1"
+    # What Hypothesis has learned of effactor's modules takes seconds to learn again.
+    os.environ["HYPOTHESIS_STORAGE_DIRECTORY"] = str(Path(__file__).parents[2] / ".hypothesis")
+    settings.register_profile(
+        "mistakes",
+        phases=[Phase.generate],  # it would take many seconds to shrink and to annotate a failure
+        derandomize=True,
+        database=None,
+        deadline=None,
+        suppress_health_check=[HealthCheck.too_slow],
+    )
+    settings.load_profile("mistakes")
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description="Plant mistakes, and see what pytest says.")
-    parser.add_argument("--kind", default="", help="only kinds with this text in their name")
-    parser.add_argument("--application", default="", help="the same for applications")
-    parser.add_argument("--sample", action="store_true", help="only one mistake of each kind")
+    parser.add_argument("--kind", nargs="+", default=[""], help="only kinds with such a name")
+    parser.add_argument("--without", nargs="+", default=[], help="leave out these kinds")
+    parser.add_argument("--application", nargs="+", default=[""], help="the same for applications")
+    parser.add_argument(
+        "--sample", action="store_true", help="one mistake of each kind, in the last application"
+    )
     parser.add_argument("--installed", action="store_true", help="compare with a wheel")
+    parser.add_argument("--no-bugs", action="store_true", help="seed no bugs for that comparison")
     parser.add_argument("--output", action="store_true", help="also print what pytest has said")
     parser.add_argument("--json", type=Path, help="write all results to this file")
     options = parser.parse_args()
-    os.environ["PYTEST_DISABLE_PLUGIN_AUTOLOAD"] = "1"
-    # Hypothesis would take many seconds to shrink and to annotate a failure.
-    settings.register_profile("mistakes", phases=[Phase.generate], derandomize=True, database=None)
-    settings.load_profile("mistakes")
+    prepare_process()
 
-    applications = [each for each in APPLICATIONS if options.application in each.name]
-    mutants = [mutant for each in applications for mutant in mutants_of(each)]
-    mutants = [mutant for mutant in mutants if options.kind in mutant.kind.name]
+    applications = [
+        each for text in options.application for each in APPLICATIONS if text in each.name
+    ]
+    kinds = [kind for kind in KINDS if any(text in kind.name for text in options.kind)]
+    kinds = [kind for kind in kinds if kind.name not in options.without]
+    mutants = [mutant for each in applications for mutant in mutants_of(each, kinds)]
     sources = {(each.application.name, each.source) for each in mutants}
     assert len(sources) == len(mutants), "a mistake would count twice"
     if options.installed:
         mutants = [mutant for mutant in mutants if not in_tests(mutant.place)]
-        compare_with_wheels(sample_of(mutants) if options.sample else mutants)
+        mutants = sample_of(mutants) if options.sample else mutants
+        assert mutants, "no mistake was selected"
+        compare_with_wheels(mutants, seeds_bugs=not options.no_bugs)
         return
     results = []
     for result in results_of(sample_of(mutants) if options.sample else mutants):
