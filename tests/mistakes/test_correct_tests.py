@@ -137,7 +137,8 @@ def test_purchase(sim, number):
 """
 
 
-def correct_files() -> list[str]:
+def correct_files(stride: int = 1) -> list[str]:
+    """Return every *stride*-th combination of styles, and the files that are written by hand."""
     styles = [
         *product([SHARED_FIXTURE, PARAMETRIZED], PLAIN_FAKES + MOCKS),
         *product([ONLY_A_GUARD], MOCKS),
@@ -147,7 +148,7 @@ def correct_files() -> list[str]:
         text = (HEAD + tests).replace("FAKE", fake).replace("DECORATOR", decorator)
         text = text.replace("SIM", "sim," if runner.startswith("run") else "")
         files.append(text.replace("RUN", runner))
-    return [*files, HEAD + SIGNALS, HEAD + PATCHED_HOOK, HEAD + METHODS]
+    return [*files[::stride], HEAD + SIGNALS, HEAD + PATCHED_HOOK, HEAD + METHODS]
 
 
 def session_of(files: list[str], folder: Path, *options: str) -> str:
@@ -157,19 +158,29 @@ def session_of(files: list[str], folder: Path, *options: str) -> str:
     return output_of(folder, "-q", "--effactor-schedules=2", *options)
 
 
+SELECTIONS: Final = [
+    "-n2",
+    "-k purchase",
+    "-n2 -k purchase",
+    "test_0.py::test_purchase",
+    "test_0.py --deselect=test_0.py::test_return",
+]
+SAMPLE: Final = 9
+"""A stride that reaches each runner and each decorator."""
+
+
 @pytest.mark.parametrize(
-    "options",
+    ("options", "stride"),
     [
-        "",
-        "-n2",
-        "-k purchase",
-        "-n2 -k purchase",
-        "test_0.py::test_purchase",
-        "test_0.py --deselect=test_0.py::test_return",
+        ("", 1),
+        *((options, SAMPLE) for options in SELECTIONS),
+        *(pytest.param(options, 1, marks=pytest.mark.campaign) for options in SELECTIONS),
     ],
 )
-def test_a_correct_suite_ends_with_its_count_alone(tmp_path: Path, options: str) -> None:
-    output = session_of(correct_files(), tmp_path, *options.split())
+def test_a_correct_suite_ends_with_its_count_alone(
+    tmp_path: Path, options: str, stride: int
+) -> None:
+    output = session_of(correct_files(stride), tmp_path, *options.split())
     count, status = output.rpartition("[100%]\n")[2].splitlines()
     assert "warning" not in count
     assert status == "exit status 0"

@@ -133,14 +133,17 @@ def test_an_explored_web_application_has_the_same_report(tmp_path: Path) -> None
 
 
 @pytest.mark.parametrize(
-    "option",
+    "options",
     [
-        "--kind=in a body",  # in explored tests and in a crash sweep
-        "--kind=typo in a path",
-        "--kind=forgotten yield from",
-        pytest.param("--kind=", marks=pytest.mark.campaign),
+        # This mistake fails both in explored tests and in a crash sweep.
+        pytest.param(["--kind=uuid4 in a body", "--no-bugs"], id="durable"),
+        pytest.param(
+            ["--application=auction", "--kind", "typo in a path", "forgotten yield from"],
+            id="actors",
+        ),
+        pytest.param([], id="all kinds", marks=pytest.mark.campaign),
     ],
 )
-def test_planted_mistakes_have_the_same_reports(option: str) -> None:
+def test_planted_mistakes_have_the_same_reports(options: list[str]) -> None:
     oracle = Path(__file__).with_name("mistake_oracle.py")
-    subprocess.run([sys.executable, oracle, "--installed", "--sample", option], check=True)
+    subprocess.run([sys.executable, oracle, "--installed", "--sample", *options], check=True)

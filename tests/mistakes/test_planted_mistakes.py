@@ -29,6 +29,15 @@ ROWS: Final = {
 }
 """The kinds of mistakes that may be silent, each with its row in the page on tests."""
 
+SLOW_TO_QUICK: Final = ("lights", "offers", "auction", "bookshop")
+"""These applications have all kinds of mistakes. A sample takes each from the last that has it."""
+
+DEAR_KINDS: Final = (
+    *("time.sleep in a body", "limit inside itself"),
+    *("typo in a signal", "unlisted workflow"),
+)
+"""Each of these takes as long as ten other mistakes, so only the campaign plants them."""
+
 
 def planted(folder: Path, *options: str) -> list[Result]:
     """Run the oracle, which also fails if an application without a mistake is not green."""
@@ -54,14 +63,24 @@ def test_the_page_on_tests_lists_each_mistake_that_may_be_silent(row: str) -> No
     assert f"\n| {row} |" in section
 
 
-def test_a_mistake_of_each_kind_is_explained_unless_it_is_known_not_to_be(tmp_path: Path) -> None:
-    results = planted(tmp_path, "--sample")
+@pytest.mark.parametrize(
+    "options",
+    [
+        pytest.param(["--application", *SLOW_TO_QUICK, "--without", *DEAR_KINDS], id="quick"),
+        pytest.param([], id="all", marks=pytest.mark.campaign),
+    ],
+)
+def test_a_mistake_of_each_kind_is_explained_unless_it_is_known_not_to_be(
+    tmp_path: Path, options: list[str]
+) -> None:
+    results = planted(tmp_path, "--sample", *options)
+    assert len(results) >= 40
     assert silent_and_not_listed(results) == []
     assert {result.kind for result in with_outcome("misleading", results)} <= {*ROWS}
 
 
 @pytest.mark.campaign
-@pytest.mark.timeout(1800)
+@pytest.mark.timeout(3600)
 def test_few_mistakes_are_silent_or_misleading(tmp_path: Path) -> None:
     results = planted(tmp_path)
     misleading = with_outcome("misleading", results)
