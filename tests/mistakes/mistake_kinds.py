@@ -24,7 +24,7 @@ class Place(NamedTuple):
 
     @property
     def functions(self) -> list[ast.FunctionDef | ast.AsyncFunctionDef]:
-        functions = ast.FunctionDef | ast.AsyncFunctionDef
+        functions = (ast.FunctionDef, ast.AsyncFunctionDef)
         return [each for each in self.parents if isinstance(each, functions)]
 
     def is_in_function_with(self, decorator: str) -> bool:

@@ -41,7 +41,7 @@ import tempfile
 import threading
 import traceback
 from collections import Counter
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Generator, Iterator
 from contextlib import chdir, contextmanager, redirect_stdout
 from functools import cache, partial
 from importlib import import_module
@@ -123,7 +123,7 @@ class Process(NamedTuple):
 
 
 @contextmanager
-def _inside_folder_with(files: Files) -> Iterator[None]:
+def _inside_folder_with(files: Files) -> Generator[None]:
     with tempfile.TemporaryDirectory() as folder, chdir(folder):
         for name, text in {**files, "pytest.ini": "[pytest]\n"}.items():
             Path(name).write_text(text, encoding="utf-8")
@@ -388,7 +388,7 @@ def main() -> None:
         assert mutants, "no mistake was selected"
         compare_with_wheels(mutants, seeds_bugs=not options.no_bugs)
         return
-    results = []
+    results: list[Result] = []
     for result in results_of(sample_of(mutants) if options.sample else mutants):
         results.append(result)
         if result.outcome in {"silent", "misleading"}:

@@ -79,7 +79,7 @@ class _Loader(SourceFileLoader):
 
     # The base classes also accept a tree or a text, which an import never passes.
     @override
-    def source_to_code(self, data: bytes, path: str, *_: object) -> CodeType:  # type: ignore[override]
+    def source_to_code(self, data: bytes, path: str, *_: object) -> CodeType:  # type: ignore[override]  # pyright: ignore[reportIncompatibleMethodOverride]
         tree = ast.parse(data, path)
         _insert_steps(tree, self._places)
         return compile(tree, path, "exec", dont_inherit=True)

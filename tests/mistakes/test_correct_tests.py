@@ -143,7 +143,7 @@ def correct_files(stride: int = 1) -> list[str]:
         *product([SHARED_FIXTURE, PARAMETRIZED], PLAIN_FAKES + MOCKS),
         *product([ONLY_A_GUARD], MOCKS),
     ]
-    files = []
+    files: list[str] = []
     for (tests, fake), runner, decorator in product(styles, RUNNERS, DECORATORS):
         text = (HEAD + tests).replace("FAKE", fake).replace("DECORATOR", decorator)
         text = text.replace("SIM", "sim," if runner.startswith("run") else "")
