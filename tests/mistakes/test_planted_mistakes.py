@@ -29,14 +29,14 @@ ROWS: Final = {
 }
 """The kinds of mistakes that may be silent, each with its row in the page on tests."""
 
-SLOW_TO_QUICK: Final = ("lights", "offers", "auction", "bookshop")
-"""These applications have all kinds of mistakes. A sample takes each from the last that has it."""
+SLOW_TO_QUICK: Final = ("offers", "auction", "bookshop")
+"""The applications of the gate's sample, which takes each kind from the last that has it."""
 
 DEAR_KINDS: Final = (
-    *("time.sleep in a body", "limit inside itself"),
+    *("clock in a body", "time.sleep in a body", "limit inside itself"),
     *("typo in a signal", "unlisted workflow"),
 )
-"""Each of these takes as long as ten other mistakes, so only the campaign plants them."""
+"""Each of these takes as long as five to ten other mistakes, so only the campaign plants them."""
 
 
 def planted(folder: Path, *options: str) -> list[Result]:
