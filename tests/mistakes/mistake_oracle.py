@@ -348,6 +348,10 @@ def prepare_process() -> None:
     os.environ["PYTEST_DISABLE_PLUGIN_AUTOLOAD"] = "1"
     # What Hypothesis has learned of effactor's modules takes seconds to learn again.
     os.environ["HYPOTHESIS_STORAGE_DIRECTORY"] = str(Path(__file__).parents[2] / ".hypothesis")
+    # For a failure, Hypothesis imports libcst to write a patch, which takes half a second.
+    # An ImportError turns that off, as for a user without libcst. It has no option for this. See
+    # `pytest_runtest_makereport` in its module `_hypothesis_pytestplugin`.
+    sys.modules["hypothesis.extra._patching"] = None  # type: ignore[assignment]  # pyright: ignore[reportArgumentType]
     settings.register_profile(
         "mistakes",
         phases=[Phase.generate],  # it would take many seconds to shrink and to annotate a failure
