@@ -3,7 +3,6 @@
 import asyncio
 import os
 import subprocess
-import sys
 import threading
 from datetime import UTC, datetime, timedelta
 from inspect import iscoroutinefunction
@@ -28,7 +27,7 @@ from fragments import (
     ways_of,
     without,
 )
-from sessions import ENVIRONMENT, plugin_options
+from sessions import ENVIRONMENT, PYTEST, plugin_options
 from sqlalchemy.ext.asyncio import create_async_engine
 from sqlalchemy.orm import sessionmaker
 
@@ -350,7 +349,7 @@ def output_of_pytest(folder: Path, files: dict[str, str], *arguments: str) -> st
     for name, source in files.items():
         (folder / name).parent.mkdir(exist_ok=True)
         (folder / name).write_text(source, encoding="utf-8")
-    command = [sys.executable, "-m", "pytest", "-q", *plugin_options(), *arguments]
+    command = [*PYTEST, "-q", *plugin_options(), *arguments]
     variables = {**os.environ, **ENVIRONMENT}
     ran = subprocess.run(
         command, cwd=folder, env=variables, capture_output=True, check=False, timeout=120

@@ -10,7 +10,6 @@ from __future__ import annotations
 import os
 import re
 import subprocess
-import sys
 from argparse import ArgumentParser
 from dataclasses import dataclass
 from http import HTTPStatus
@@ -29,7 +28,7 @@ from races.service_sources import (
     threaded_test,
 )
 from races.service_templates import DJANGO_CONFTEST
-from sessions import ENVIRONMENT, MODULE
+from sessions import ENVIRONMENT, MODULE, PYTEST
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -228,7 +227,7 @@ class Oracle:
             options += ["-p", MODULE, f"--races={url}" if url else "--races"]
         with (folder / "output.txt").open("wb") as output:
             status = subprocess.call(
-                [sys.executable, "-m", "pytest", *options],
+                [*PYTEST, *options],
                 cwd=folder,
                 env=os.environ | ENVIRONMENT | {"SERVICE_POSTGRES": url},
                 stdout=output,

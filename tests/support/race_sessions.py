@@ -5,11 +5,10 @@ from __future__ import annotations
 import os
 import re
 import subprocess
-import sys
 from typing import TYPE_CHECKING
 
 from plugin_sessions import AUTO
-from sessions import ENVIRONMENT, plugin_options
+from sessions import ENVIRONMENT, PYTEST, plugin_options
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -18,7 +17,7 @@ if TYPE_CHECKING:
 def command(*arguments: str) -> list[str]:
     """Return the command line of a session that reads no configuration."""
     options = "-c", os.devnull, "--rootdir=.", "--confcutdir=.", *plugin_options(), *AUTO
-    return [sys.executable, "-m", "pytest", *options, *arguments]
+    return [*PYTEST, *options, *arguments]
 
 
 def output_of(folder: Path, *arguments: str, **variables: str) -> str:

@@ -2,11 +2,16 @@
 
 from __future__ import annotations
 
+import sys
 from functools import cache
 from importlib.metadata import entry_points
+from pathlib import Path
 
 MODULE = "effactor_interpreters.testing.plugin"
 USED = ("asyncio", "hypothesispytest", "xdist")
+
+PYTEST = (sys.executable, str(Path(__file__).with_name("quick_pytest.py")))
+"""The command for a session in another process. It ends sooner than `python -m pytest`."""
 
 # With it, pytest does not look through all that is installed, in each process of a session.
 ENVIRONMENT = {"PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
