@@ -16,7 +16,8 @@ if TYPE_CHECKING:
 @pytest.fixture(scope="session")
 def postgres_server() -> Iterator[PostgresNode]:
     """The server of this process. A test that stops or pauses it lets it run again."""
-    with new_postgres() as server:
+    # Autovacuum would visit the database of each earlier test once a minute, to the end of the run.
+    with new_postgres(settings=["--autovacuum=off"]) as server:
         yield server
 
 
