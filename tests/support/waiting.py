@@ -15,6 +15,12 @@ TIMEOUT: Final = 100.0
 """Seconds after which a test hangs. It leaves room for a busy machine."""
 
 _INTERVAL: Final = 0.02
+_LONGEST_INTERVAL: Final = 0.2
+
+
+def _pause_after(waited: float) -> float:
+    """Return the seconds until the next look at a server, which costs both sides processor time."""
+    return min(max(_INTERVAL, waited / 10), _LONGEST_INTERVAL)
 
 
 async def _call(function: Callable[[], object]) -> object:
@@ -23,16 +29,19 @@ async def _call(function: Callable[[], object]) -> object:
 
 
 async def until(
-    is_true: Callable[[], object], *, seconds: float = TIMEOUT, interval: float = _INTERVAL
+    is_true: Callable[[], object], *, seconds: float = TIMEOUT, interval: float | None = None
 ) -> None:
     """Wait for a condition, `def` or `async def`. The loop's clock may be real or virtual."""
     # Not `asyncio.timeout`: a handler that has used it is no longer checked for deadlocks.
-    clock = asyncio.get_running_loop().time
-    deadline = clock() + seconds
+    loop = asyncio.get_running_loop()
+    is_real_time = type(loop) is asyncio.SelectorEventLoop
+    began = loop.time()
     while not await _call(is_true):
-        if clock() > deadline:
+        waited = loop.time() - began
+        if waited > seconds:
             raise TimeoutError(f"waited for {seconds:g} s until {is_true}")
-        await asyncio.sleep(interval)
+        usual_interval = _pause_after(waited) if is_real_time else _INTERVAL
+        await asyncio.sleep(usual_interval if interval is None else interval)
 
 
 async def eventually(read: Callable[[], object], expected: object = True) -> None:  # noqa: FBT002
@@ -53,8 +62,9 @@ def block_until(
     is_true: Callable[[], object], what: str = "the condition holds", seconds: float = TIMEOUT
 ) -> None:
     """Block this thread until a condition holds, by the wall clock."""
-    deadline = time.monotonic() + seconds
+    began = time.monotonic()
     while not is_true():
-        if time.monotonic() > deadline:
+        waited = time.monotonic() - began
+        if waited > seconds:
             raise TimeoutError(f"waited for {seconds:g} s until {what}")
-        time.sleep(_INTERVAL)
+        time.sleep(_pause_after(waited))
