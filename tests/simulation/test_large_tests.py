@@ -1,4 +1,7 @@
-"""The search finds a race among many workflows, and the report names only those that race."""
+"""The search finds a race among many workflows, and the report names only those that race.
+
+The gate plants each race in a small test, and the campaign in a large one. The shop is always large.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +23,7 @@ from benchmarks.large_tests.figures import (
     names_no_bystander,
     names_only_culprits,
 )
-from benchmarks.large_tests.planted import RACES, plant
+from benchmarks.large_tests.planted import RACES, PlantedTest, Race, plant
 from benchmarks.large_tests.styles import STYLES
 from benchmarks.large_tests.timed import TIMED_RACES, TIMED_STYLES
 from effactor import Do, gather, program
@@ -45,21 +48,42 @@ def without_list_of_events(page: str) -> str:
     return page.rpartition("<details")[0]
 
 
+def large_test(race: Race) -> PlantedTest:
+    return plant(race, 0, most_workflows=10, most_steps=14)
+
+
+def small_test(race: Race) -> PlantedTest:
+    """Keep the culprits and three bystanders of the large test, each with four requests."""
+    test = large_test(race)
+    bystanders = [index for index in range(len(test.workflows)) if index not in test.culprits]
+    kept = [test.workflows[index] for index in sorted([*test.culprits, *bystanders[:3]])]
+    shorter = [replace(each, requests=each.requests[:4], place=each.place % 4) for each in kept]
+    return replace(test, workflows=shorter)
+
+
+PLANTED_RACES = [
+    ("programs", "late cancellation"),
+    ("programs", "revived order"),
+    ("programs", "two replicas down"),
+    ("tasks", "half a transfer"),
+    ("tasks", "seat sold twice"),
+    ("sleeping tasks", "lost update"),
+    ("threads", "stale cache"),
+]
+
+
 @pytest.mark.parametrize(
-    ("style", "race"),
+    ("style", "race", "make_test"),
     [
-        ("programs", "late cancellation"),
-        ("programs", "revived order"),
-        ("programs", "two replicas down"),
-        ("tasks", "half a transfer"),
-        ("tasks", "seat sold twice"),
-        ("sleeping tasks", "lost update"),
-        ("threads", "stale cache"),
-        pytest.param("durable runs", "lost update", marks=pytest.mark.campaign),
+        *((*case, small_test) for case in PLANTED_RACES),
+        *(pytest.param(*case, large_test, marks=pytest.mark.campaign) for case in PLANTED_RACES),
+        pytest.param("durable runs", "lost update", large_test, marks=pytest.mark.campaign),
     ],
 )
-def test_a_planted_race_is_found_and_only_its_culprits_are_named(style: str, race: str) -> None:
-    test = plant(RACE_BY_NAME[race], 0, most_workflows=10, most_steps=14)
+def test_a_planted_race_is_found_and_only_its_culprits_are_named(
+    style: str, race: str, make_test: Callable[[Race], PlantedTest]
+) -> None:
+    test = make_test(RACE_BY_NAME[race])
     failure = failure_of(STYLES[style](test))
     assert str(failure.error) == race
     assert names_only_culprits(test, failure), failure.explain()
@@ -68,10 +92,19 @@ def test_a_planted_race_is_found_and_only_its_culprits_are_named(style: str, rac
     assert explore(STYLES[style](replace(test, is_fixed=True)), 10).ok
 
 
-@pytest.mark.parametrize("style", ["programs", pytest.param("tasks", marks=pytest.mark.campaign)])
+@pytest.mark.parametrize(
+    ("style", "make_test"),
+    [
+        ("programs", small_test),
+        pytest.param("programs", large_test, marks=pytest.mark.campaign),
+        pytest.param("tasks", large_test, marks=pytest.mark.campaign),
+    ],
+)
 @pytest.mark.parametrize("race", TIMED_RACES, ids=lambda race: race.name)
-def test_a_race_that_needs_time_is_found_and_its_culprits_are_named(style: str, race: Any) -> None:
-    test = plant(race, 0, most_workflows=10, most_steps=14)
+def test_a_race_that_needs_time_is_found_and_its_culprits_are_named(
+    style: str, race: Race, make_test: Callable[[Race], PlantedTest]
+) -> None:
+    test = make_test(race)
     failure = failure_of(TIMED_STYLES[style](test))
     assert str(failure.error) == race.name
     assert names_no_bystander(test, failure), failure.explain()
