@@ -33,8 +33,8 @@ def assert_none_is_wrong(records: list[Record]) -> None:
 # ------------------------------------------------------------ in the simulator
 
 IN_GATE_AND_CAMPAIGN: Final = [
-    (0, 20),
-    (20, 20),
+    (0, 8),
+    pytest.param(8, 32, marks=pytest.mark.campaign),
     *(pytest.param(first, 25, marks=pytest.mark.campaign) for first in range(1000, 5000, 1000)),
 ]
 

@@ -81,7 +81,7 @@ def assert_live_histories_are_simulated(
         assert_simulated(scenario, list(history), conditions)
 
 
-@pytest.mark.parametrize("count", [5, pytest.param(50, marks=pytest.mark.campaign)])
+@pytest.mark.parametrize("count", [2, pytest.param(50, marks=pytest.mark.campaign)])
 @pytest.mark.parametrize("load", ["idle", "loaded"])
 @pytest.mark.parametrize("conditions", CONDITIONS)
 @pytest.mark.parametrize("family", FAMILIES)
