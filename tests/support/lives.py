@@ -26,9 +26,10 @@ if TYPE_CHECKING:
 
 P = ParamSpec("P")
 
-# The seeds of a simulated test. `make test` leaves the further orders to the gate.
+# The seeds of a simulated test. `make test` runs the first, the gate two, and the campaign the third.
 FIRST_ORDER = (0,)
-FURTHER_ORDERS = (1, 2)
+SECOND_ORDER = (1,)
+THIRD_ORDER = (2,)
 
 DAY = 86_400
 SUSPENDED = "suspended"
@@ -232,12 +233,14 @@ def run_in_orders(test: Callable[[], Awaitable[None]], seeds: tuple[int, ...]) -
 def simulated(test: Callable[P, Awaitable[None]]) -> Callable[P, None]:
     """Run a test in virtual time, on the real SQL in memory, in three orders.
 
-    The fixture `order_seeds` divides the orders into two cases. A direct call runs all three.
+    The fixture `order_seeds` makes a case of each order. A direct call runs all three.
     """
 
     @wraps(test)
     def run(
-        *args: Any, order_seeds: tuple[int, ...] = FIRST_ORDER + FURTHER_ORDERS, **kwargs: Any
+        *args: Any,
+        order_seeds: tuple[int, ...] = FIRST_ORDER + SECOND_ORDER + THIRD_ORDER,
+        **kwargs: Any,
     ) -> None:
         run_in_orders(lambda: test(*args, **kwargs), order_seeds)
 

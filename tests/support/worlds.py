@@ -21,7 +21,7 @@ from unittest import mock
 
 import hanging
 import pytest
-from lives import FIRST_ORDER, FURTHER_ORDERS
+from lives import FIRST_ORDER, SECOND_ORDER, THIRD_ORDER
 from typing_extensions import TypeVar
 
 from effactor import ActorRef, ActorSystem
@@ -259,7 +259,8 @@ def world(request: pytest.FixtureRequest) -> World:
 @pytest.fixture(
     params=[
         pytest.param(FIRST_ORDER, id="first-order"),
-        pytest.param(FURTHER_ORDERS, id="further-orders", marks=pytest.mark.thorough),
+        pytest.param(SECOND_ORDER, id="second-order", marks=pytest.mark.thorough),
+        pytest.param(THIRD_ORDER, id="third-order", marks=pytest.mark.campaign),
     ]
 )
 def order_seeds(request: pytest.FixtureRequest) -> tuple[int, ...]:
