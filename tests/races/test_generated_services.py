@@ -12,19 +12,45 @@ from races.service_drawing import Service, draw_service
 if TYPE_CHECKING:
     from postgres_node import PostgresNode
 
+# Each service takes seconds. So those of the gate combine traits that the campaign tries singly.
 SAMPLE: Final = {
     "repository": Service(
         10, "lost update", "flask", "sqlite", is_variant=True, remedy="retry", has_repository=True
     ),
+    "late 403, blocked sockets": Service(
+        14,
+        "lost update",
+        "flask",
+        "postgres",
+        remedy="retry",
+        late_refusal=403,
+        blocks_sockets=True,
+    ),
+    "two users, async def, mock": Service(
+        11, "place", "fastapi", "postgres", identity="token", blocks_loop="endpoint", has_mock=True
+    ),
+    "hidden crash": Service(
+        13, "name", "django", "postgres", is_variant=True, hides_errors=True, refusal=200
+    ),
+    "filled limit, earlier refusal, later user": Service(
+        31,
+        "limit",
+        "flask",
+        "sqlite",
+        refusal=400,
+        further_tests=1,
+        has_later_writer=True,
+        has_later_user=True,
+        logs_requests=True,
+    ),
+}
+SINGLE_TRAITS: Final = {
     "earlier refusal": Service(
         0, "limit", "django", "sqlite", refusal=400, further_tests=1, has_later_writer=True
     ),
     "two users": Service(11, "place", "fastapi", "postgres", identity="token", commits_late=True),
     "async def": Service(21, "code", "fastapi", "postgres", remedy="lock", blocks_loop="endpoint"),
     "many reads": Service(12, "lost update", "django", "sqlite", reads=25, remedy="lock"),
-    "hidden crash": Service(
-        13, "name", "django", "postgres", is_variant=True, hides_errors=True, refusal=200
-    ),
     "late 403": Service(14, "lost update", "flask", "postgres", remedy="retry", late_refusal=403),
     "no foreign key": Service(
         15,
@@ -48,10 +74,14 @@ def oracle(tmp_path_factory: pytest.TempPathFactory, postgres_server: PostgresNo
     return Oracle(tmp_path_factory.mktemp("services"), postgres_server)
 
 
+def results_of(oracle: Oracle, services: dict[str, Service]) -> dict[str, Result]:
+    results = {result.service: result for result in oracle.race(services.values())}
+    return {name: results[service] for name, service in services.items()}
+
+
 @pytest.fixture(scope="module")
 def sample(oracle: Oracle) -> dict[str, Result]:
-    results = {result.service: result for result in oracle.race(SAMPLE.values())}
-    return {name: results[service] for name, service in SAMPLE.items()}
+    return results_of(oracle, SAMPLE)
 
 
 @pytest.mark.parametrize("name", SAMPLE)
@@ -62,7 +92,7 @@ def test_only_the_faulty_twin_is_reported_once_and_with_the_right_fix(
 
 
 def test_a_refusal_that_no_serial_order_gives_is_not_called_ok(sample: dict[str, Result]) -> None:
-    assert sample["late 403"].correct.has_line("response ")
+    assert sample["late 403, blocked sockets"].correct.has_line("response ")
 
 
 def test_a_pasted_baseline_hides_no_race_of_a_new_route(
@@ -74,6 +104,24 @@ def test_a_pasted_baseline_hides_no_race_of_a_new_route(
 
 def test_real_threads_break_only_the_faulty_twins(oracle: Oracle) -> None:
     assert list(oracle.thread_problems(SAMPLE.values())) == []
+
+
+@pytest.fixture(scope="module")
+def single_traits(oracle: Oracle) -> dict[str, Result]:
+    return results_of(oracle, SINGLE_TRAITS)
+
+
+@pytest.mark.campaign
+@pytest.mark.parametrize("name", SINGLE_TRAITS)
+def test_only_the_faulty_twin_of_a_service_with_one_trait_is_reported(
+    single_traits: dict[str, Result], name: str
+) -> None:
+    assert single_traits[name].problems() == []
+
+
+@pytest.mark.campaign
+def test_real_threads_break_only_the_faulty_twins_with_one_trait(oracle: Oracle) -> None:
+    assert list(oracle.thread_problems(SINGLE_TRAITS.values())) == []
 
 
 @pytest.fixture(scope="module")
