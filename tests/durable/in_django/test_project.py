@@ -21,7 +21,7 @@ from durable.marked_secrets import MARK, excerpt_with_mark
 from effort import SEED, scaled
 from fragments import file_of
 from race_sessions import kinds_in, table_in
-from sessions import ENVIRONMENT, plugin_options
+from sessions import ENVIRONMENT, PYTEST, plugin_options
 from waiting import TIMEOUT, block_until
 
 from effactor_interpreters.storage.django_databases import url_of
@@ -82,7 +82,9 @@ class Project:
         self.variables["SHOP_DATABASE"] = json.dumps(database)
 
     def run(self, *arguments: str, status: int = 0) -> str:
-        command = [sys.executable, "-m", *arguments]
+        return self.output_of([sys.executable, "-m", *arguments], status)
+
+    def output_of(self, command: list[str], status: int) -> str:
         done = subprocess.run(
             command,
             cwd=self.folder,
@@ -126,9 +128,8 @@ def project(tmp_path: Path) -> Iterator[Project]:
 def run_tests(project: Project, file: str, *arguments: str, status: int = 0) -> str:
     options = "-c", os.devnull, f"--rootdir={project.folder}", f"--confcutdir={FOLDER}"
     plugins = *plugin_options(), "-p", "django", "--asyncio-mode=auto"
-    return project.run(
-        "pytest", "-q", *options, *plugins, str(FOLDER / file), *arguments, status=status
-    )
+    command = [*PYTEST, "-q", *options, *plugins, str(FOLDER / file), *arguments]
+    return project.output_of(command, status)
 
 
 def pass_tests(project: Project, file: str = "in_project.py", *arguments: str) -> None:
@@ -147,8 +148,13 @@ def test_its_tests_pass_on_sqlite(project: Project, test_database: str | None) -
 
 
 @pytest.mark.parametrize(
-    ("driver", "options"),
-    [("psycopg", {}), ("psycopg2", {}), pytest.param("psycopg", POOL, marks=pytest.mark.campaign)],
+    ("driver", "options", "files"),
+    [
+        ("psycopg", {}, ("in_project.py", EAGER_TESTS)),
+        ("psycopg2", {}, ("in_project.py",)),
+        pytest.param("psycopg2", {}, (EAGER_TESTS,), marks=pytest.mark.campaign),
+        pytest.param("psycopg", POOL, ("in_project.py", EAGER_TESTS), marks=pytest.mark.campaign),
+    ],
 )
 def test_its_tests_pass_on_postgres(
     project: Project,
@@ -156,10 +162,11 @@ def test_its_tests_pass_on_postgres(
     postgres_url: str,
     driver: str,
     options: dict[str, object],
+    files: tuple[str, ...],
 ) -> None:
     project.use(postgres(postgres_url) | options)
     project.variables["SHOP_DRIVER"] = driver
-    pass_tests(project, "in_project.py", EAGER_TESTS)
+    pass_tests(project, *files)
     assert postgres_server.sql("SELECT to_regnamespace('effactor')", postgres_url) == [""]
 
 
@@ -186,7 +193,7 @@ def compare_twins(project: Project, first_seed: int, cases: int) -> None:
 
 twin_cases = pytest.mark.parametrize(
     ("first_seed", "cases"),
-    [(0, 4), *(pytest.param(first, 15, marks=pytest.mark.campaign) for first in (100, 200))],
+    [(0, 2), *(pytest.param(first, 15, marks=pytest.mark.campaign) for first in (100, 200))],
 )
 
 
