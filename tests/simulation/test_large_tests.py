@@ -1,6 +1,6 @@
 """The search finds a race among many workflows, and the report names only those that race.
 
-The gate plants each race in a small test, and the campaign in a large one. The shop is always large.
+The gate plants each race in a small test, and the campaign in a large one.
 """
 
 from __future__ import annotations
@@ -199,13 +199,21 @@ async def in_durable_runs(sim: Simulation, programs: list[Any]) -> None:
 
 
 @pytest.mark.parametrize(
+    "orders", [(8, 9), pytest.param((7, 8, 9, 10), marks=pytest.mark.campaign)], ids=["two", "four"]
+)
+@pytest.mark.parametrize(
     "run_all", [in_tasks, in_branches, in_forks, beside_a_heartbeat, in_durable_runs]
 )
-def test_it_does_not_matter_how_the_test_starts_its_workflows(run_all: Any) -> None:
+def test_it_does_not_matter_how_the_test_starts_its_workflows(
+    run_all: Any, orders: tuple[int, ...]
+) -> None:
+    race = "late cancellation"
+
     async def test(sim: Simulation) -> None:
         for name, actor in shop.ACTORS.items():
             await sim.system.spawn(actor, name)
-        await run_all(sim, shop.workflows("late cancellation")[6:12])
+        checkouts = [shop.checkout(race, order) for order in orders]
+        await run_all(sim, [*checkouts, shop.cancel(race, 8), shop.reprice()])
         shop.check(sim)
 
     failure = failure_of(test)
