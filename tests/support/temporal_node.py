@@ -22,7 +22,7 @@ from typing import TYPE_CHECKING, Final
 from uuid import uuid4
 
 if TYPE_CHECKING:
-    from collections.abc import Generator
+    from collections.abc import Generator, Mapping
 
 # Where `make temporal` puts the program, if it is not on PATH.
 _INSTALLED: Final = Path(__file__).parents[2] / ".venv" / "share" / "bin" / "temporal"
@@ -43,7 +43,8 @@ _SETTINGS: Final = (
 class TemporalNode:
     """A server with the namespace "default". `address` is HOST:PORT."""
 
-    def __init__(self) -> None:
+    def __init__(self, variables: Mapping[str, str] | None = None) -> None:
+        """Start it, with *variables* added to its environment."""
         program = shutil.which("temporal") or shutil.which(_INSTALLED)
         if program is None:
             raise FileNotFoundError("Temporal's server is not installed: run `make temporal`")
@@ -54,8 +55,11 @@ class TemporalNode:
         command = [program, "server", "start-dev", "--headless", "--ip", "127.0.0.1"]
         command += ["--port", port, "--http-port", http, "--metrics-port", metrics]
         command += [f"--dynamic-config-value={setting}" for setting in _SETTINGS]
+        environment = {**os.environ, **(variables or {})}
         with TemporaryFile() as log:
-            self.process = subprocess.Popen(command, stdout=log, stderr=log, start_new_session=True)
+            self.process = subprocess.Popen(
+                command, env=environment, stdout=log, stderr=log, start_new_session=True
+            )
             # The pipe closes when this process ends, even by kill -9.
             self._guard = subprocess.Popen(
                 ["/bin/sh", "-c", f"read _; kill -9 {self.process.pid}"],
@@ -100,9 +104,9 @@ class TemporalNode:
 
 
 @contextmanager
-def new_temporal() -> Generator[TemporalNode]:
+def new_temporal(variables: Mapping[str, str] | None = None) -> Generator[TemporalNode]:
     """Use a new server."""
-    node = TemporalNode()
+    node = TemporalNode(variables)
     try:
         yield node
     finally:
