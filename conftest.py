@@ -117,6 +117,9 @@ def _first_property(_: None) -> None:
 @pytest.hookimpl(wrapper=True)
 def pytest_collection() -> Generator[None, object, object]:
     """Pause the garbage collector: collecting tests makes many objects, and little garbage."""
+    # Hypothesis's first test asks the collector who holds its generator. That takes longer with
+    # each object, and where the variable CI is set, it warns if the holder is frozen.
+    _first_property()
     gc.disable()
     try:
         return (yield)
@@ -124,12 +127,10 @@ def pytest_collection() -> Generator[None, object, object]:
         gc.enable()
 
 
-def pytest_collection_finish() -> None:
+def pytest_collection_finish(session: pytest.Session) -> None:
     """Freeze the collected tests and all modules, so that the garbage collector skips them."""
-    # Hypothesis's first test asks the collector who holds its generator, and warns if that is
-    # frozen. It does so only with the settings that it has where the variable CI is set.
-    _first_property()
-    _ = gc.collect()
+    if not session.config.getoption("collectonly"):
+        _ = gc.collect()
     gc.freeze()
 
 
