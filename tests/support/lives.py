@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
 P = ParamSpec("P")
 
-# The seeds of a simulated test. `make test` runs the first, the gate two, and the campaign the third.
+# The seeds of a simulated test. The gate runs two of them, and `make test` only the first.
 FIRST_ORDER = (0,)
 SECOND_ORDER = (1,)
 THIRD_ORDER = (2,)
