@@ -6,7 +6,7 @@ import asyncio
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from lives import FIRST_ORDER, SECOND_ORDER, THIRD_ORDER, Engine, run_in_orders
+from lives import FIRST_ORDER, FURTHER_ORDERS, Engine, run_in_orders
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine
@@ -50,12 +50,10 @@ def on_engines(*kinds: str) -> Callable[[EngineTest], CollectedTest]:
             for kind in kinds
         ]
         if "simulated" in kinds:
-            thorough = pytest.mark.thorough
             campaign = pytest.mark.campaign
-            marked += [
-                pytest.param("simulated", SECOND_ORDER, id="second-order", marks=thorough),
-                pytest.param("simulated", THIRD_ORDER, id="third-order", marks=campaign),
-            ]
+            marked.append(
+                pytest.param("simulated", FURTHER_ORDERS, id="further-orders", marks=campaign)
+            )
         return pytest.mark.parametrize(("kind", "seeds"), marked)(run)
 
     return decorate

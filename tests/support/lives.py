@@ -26,10 +26,9 @@ if TYPE_CHECKING:
 
 P = ParamSpec("P")
 
-# The seeds of a simulated test. The gate runs two of them, and `make test` only the first.
+# The seeds of a simulated test. The gate leaves the further orders to the campaign.
 FIRST_ORDER = (0,)
-SECOND_ORDER = (1,)
-THIRD_ORDER = (2,)
+FURTHER_ORDERS = (1, 2)
 
 DAY = 86_400
 SUSPENDED = "suspended"
@@ -233,14 +232,12 @@ def run_in_orders(test: Callable[[], Awaitable[None]], seeds: tuple[int, ...]) -
 def simulated(test: Callable[P, Awaitable[None]]) -> Callable[P, None]:
     """Run a test in virtual time, on the real SQL in memory, in three orders.
 
-    The fixture `order_seeds` makes a case of each order. A direct call runs all three.
+    The fixture `order_seeds` divides the orders into two cases. A direct call runs all three.
     """
 
     @wraps(test)
     def run(
-        *args: Any,
-        order_seeds: tuple[int, ...] = FIRST_ORDER + SECOND_ORDER + THIRD_ORDER,
-        **kwargs: Any,
+        *args: Any, order_seeds: tuple[int, ...] = FIRST_ORDER + FURTHER_ORDERS, **kwargs: Any
     ) -> None:
         run_in_orders(lambda: test(*args, **kwargs), order_seeds)
 

@@ -21,7 +21,7 @@ from unittest import mock
 
 import hanging
 import pytest
-from lives import FIRST_ORDER, SECOND_ORDER, THIRD_ORDER
+from lives import FIRST_ORDER, FURTHER_ORDERS
 from typing_extensions import TypeVar
 
 from effactor import ActorRef, ActorSystem
@@ -232,7 +232,12 @@ ONE_OF_EACH: Final = [WORLDS[0], WORLDS[3]]
 
 
 def marks_of(world: World) -> list[pytest.MarkDecorator]:
-    """Return the marks of a test in a world: `make test` leaves the further worlds to the gate."""
+    """Return the marks of a test in a world: `make test` leaves the further worlds to the gate.
+
+    The second seed of the simulator only repeats the first, so it belongs to the campaign.
+    """
+    if world.name == "simulated-1":
+        return [pytest.mark.campaign]
     return [] if world in ONE_OF_EACH else [pytest.mark.search]
 
 
@@ -259,12 +264,11 @@ def world(request: pytest.FixtureRequest) -> World:
 @pytest.fixture(
     params=[
         pytest.param(FIRST_ORDER, id="first-order"),
-        pytest.param(SECOND_ORDER, id="second-order", marks=pytest.mark.thorough),
-        pytest.param(THIRD_ORDER, id="third-order", marks=pytest.mark.campaign),
+        pytest.param(FURTHER_ORDERS, id="further-orders", marks=pytest.mark.campaign),
     ]
 )
 def order_seeds(request: pytest.FixtureRequest) -> tuple[int, ...]:
-    """The orders of a test with `lives.simulated`. `make test` runs only the first."""
+    """The orders of a test with `lives.simulated`. The gate runs only the first."""
     seeds: tuple[int, ...] = request.param
     return seeds
 
