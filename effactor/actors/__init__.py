@@ -22,6 +22,8 @@ stop policies, and the operations of programs on them. An `ActorSystem` runs the
 # * `_context`: protocols that declare the methods of `self.context`, such as `ask`, `race`,
 #   `stream` and the timers; the runtime implements them
 # * `_handler`: `@handler` and its arguments, such as guards, priorities and topics
+# * `_methods`: `@actormethod`, which derives a message class from a method
+# * `_method_mistakes`: warns of `self.add(5)` where the message `Counter.add(5)` is meant
 # * `_annotations`: reads the types of messages from annotations; checks the type of a reply
 # * `_behavior_builder`: collects the handlers of a class or of `become`, and rejects mistakes when
 #   the class is defined, such as a wrong signature, a mismatch with `Actor[...]`
@@ -72,6 +74,7 @@ from effactor.actors._handler import handler
 from effactor.actors._mailbox_order_and_overflow import Full, Inbox, Overflow, Queued
 from effactor.actors._mailboxes import FastMailbox, Mailbox, MemoryMailbox, Order, ThreadedMailbox
 from effactor.actors._message import Message, Priority, Terminated
+from effactor.actors._methods import MessageTo, actormethod
 from effactor.actors._pool import Pool, pool
 from effactor.actors._ref import ActorRef, ReplyIterator
 from effactor.actors._spawn_join_watch import (
@@ -133,6 +136,7 @@ __all__ = [
     "MemoryRegistryStore",
     "Message",
     "MessageKind",
+    "MessageTo",
     "Middleware",
     "MiddlewareContext",
     "Next",
@@ -163,6 +167,7 @@ __all__ = [
     "VirtualId",
     "Watch",
     "When",
+    "actormethod",
     "become",
     "cancel_timer",
     "free_ask",

@@ -29,6 +29,8 @@ from effactor.actors._context import Orchestration, Scheduling
 from effactor.actors._envelope import Asking, Envelope, Middleware, SendOptions
 from effactor.actors._mailboxes import Mailbox
 from effactor.actors._message import Message, Query
+from effactor.actors._method_mistakes import warn_of_calls_as_messages
+from effactor.actors._methods import function_of, is_method_message
 from effactor.actors._ref import ActorRef
 from effactor.actors._spawn_options import DEFAULT, Props, SpawnOptions, props
 from effactor.actors._subscribed import SubscriptionLike, TopicLike
@@ -532,11 +534,14 @@ Target: TypeAlias = Callable[[], Actor[M]] | ActorRef[M]
 
 
 def _check_methods(cls: type[Any]) -> None:
-    """Look for a forgotten `yield from` in the methods of an actor and of its mixins."""
+    """Look for mistakes, such as a forgotten `yield from`, in an actor and in its mixins."""
+    has_actor_methods = any(map(is_method_message, cls.__effactor_behavior__.handled))
     for base in cls.__mro__:
         if base is cls or not (issubclass(base, Actor) or base in Actor.__mro__):
-            for member in vars(base).values():
+            for member in map(function_of, vars(base).values()):
                 warn_of_forgotten_steps(member, cls)
+                if has_actor_methods:
+                    warn_of_calls_as_messages(member, cls)
 
 
 def _check_persistent(cls: type[Actor[Any]]) -> None:

@@ -186,21 +186,33 @@ def check_reply(owner: type[Any], name: str, function: Any, message_type: type[A
     protocols, and names imported under TYPE_CHECKING.
     """
     declaration = declaration_of(message_type)
-    annotation = signature(function).return_annotation
-    if declaration.reply is Any or annotation is inspect.Signature.empty:
+    if declaration.reply is Any:
         return
     try:
-        evaluated = evaluate(owner, function, annotation)
+        reply = annotated_reply(owner, function)
     except NameError:
         return
-    streams = inspect.isasyncgenfunction(function)
-    reply = _stream_as_list(evaluated) if streams else result_type_of(evaluated)
     if reply is not Any and not fits(reply, declaration.reply):
         raise TypeError(
             f"{owner.__qualname__}.{name} replies {format_type(reply)}, but "
             f"{message_type.__name__} declares {format_type(declaration.reply)}; change the "
             f"handler's return annotation, or the message to Message[{format_type(reply)}]"
         )
+
+
+def annotated_reply(owner: type[Any], function: Any) -> Any:
+    """Return the type of the reply that a handler's return annotation states, or else `Any`.
+
+    Raises:
+        NameError: If the annotation uses a name that is not defined at run time.
+    """
+    annotation = signature(function).return_annotation
+    if annotation is inspect.Signature.empty:
+        return Any
+    evaluated = evaluate(owner, function, annotation)
+    if inspect.isasyncgenfunction(function):
+        return _stream_as_list(evaluated)
+    return result_type_of(evaluated)
 
 
 def _stream_as_list(annotation: Any) -> Any:

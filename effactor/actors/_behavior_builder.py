@@ -26,6 +26,16 @@ from effactor.actors._annotations import (
 from effactor.actors._behavior import Behavior, Rule, Rules
 from effactor.actors._handler import handler_mark_of, refuse_generator, resolve_handler_mark
 from effactor.actors._message import Terminated
+from effactor.actors._methods import (
+    ActorMethod,
+    MessageTo,
+    function_of,
+    handler_for,
+    is_method_message,
+    message_classes,
+    misplaced_decorator_error,
+    name_of_message,
+)
 from effactor.programs._structure import defined_at, function_behind
 from effactor.programs._type_hints import substitute
 
@@ -41,6 +51,15 @@ _BEHAVIOR = "__effactor_behavior__"
 _HOOKS = ("on_started", "on_stopped", "on_pre_restart", "on_restart", "save_state", "load_state")
 # The names of hooks in Pykka and Faust, and our names for them.
 _FOREIGN_HOOKS = {"on_start": "on_started", "on_stop": "on_stopped"}
+# What effactor itself calls or reads on an actor, and so no `@actormethod` may replace.
+_NO_ACTOR_METHODS = (
+    *_HOOKS,
+    "on_receive",
+    "subscriptions",
+    "supervisor_strategy",
+    "stop_policy",
+    "context",
+)
 
 
 def behavior_of(cls: type[Any]) -> Behavior:
@@ -54,6 +73,7 @@ def behavior_of(cls: type[Any]) -> Behavior:
     * A handler's return annotation does not match its message's declared reply type.
     * One message type has two different priorities.
     * A hook would never run, because it is a generator function or has another library's name.
+    * An `@actormethod` is a hook, is below another decorator, or has an override that does not fit.
     """
     _check_hooks(cls)
     rules: Rules = {}
@@ -63,15 +83,17 @@ def behavior_of(cls: type[Any]) -> Behavior:
     declared: MessageTypes = () if is_open else tuple(with_priorities(where, annotation))
     priorities = {message: priority for message, priority in declared if priority is not None}
     for base in reversed(cls.__mro__):
+        rules.update(_rules_of_actor_methods(base, cls))
         for message_type, handlers in _own_handlers(base).items():
             base_rules: list[Rule] = []
             for name, mark in handlers.items():
                 # A subclass may override this handler. Without `@handler`, the override handles the
-                # same messages as the original. With `@handler`, it declares its own messages, so
-                # we skip the base class's declaration.
+                # same messages as the original. With `@handler` or `@actormethod`, it declares its
+                # own messages, so we skip the base class's declaration.
                 owner = next(ancestor for ancestor in cls.__mro__ if name in vars(ancestor))
                 method = owner.__dict__[name]
-                if owner is not base and (method is None or handler_mark_of(method) is not None):
+                declares_own = handler_mark_of(method) is not None or type(method) is ActorMethod
+                if owner is not base and (method is None or declares_own):
                     continue
                 if owner is cls or not hasattr(owner, _BEHAVIOR):
                     _check_method(owner, name, method)
@@ -96,6 +118,44 @@ def behavior_of(cls: type[Any]) -> Behavior:
         behavior.declared = tuple(dict(declared))
         _check_declared(cls, behavior.declared, behavior, rules)
     return behavior
+
+
+def _rules_of_actor_methods(base: type[Any], cls: type[Any]) -> Rules:
+    """Return the rules for the `@actormethod`s that *base* defines, with the overrides of *cls*."""
+    rules: Rules = {}
+    for name, member in vars(base).items():
+        is_wrapper = type(member) in {types.FunctionType, staticmethod, classmethod}
+        wrapped = getattr(member, "__wrapped__", None) if is_wrapper else None
+        if type(wrapped) is ActorMethod:
+            raise misplaced_decorator_error(wrapped.message_class)
+        if type(member) is not ActorMethod:
+            continue
+        if handler_mark_of(member) is not None:
+            raise misplaced_decorator_error(member.message_class)
+        if name in _NO_ACTOR_METHODS:
+            raise TypeError(
+                f"@actormethod: {base.__qualname__}.{name} is a hook, which effactor calls itself; "
+                "leave out @actormethod, or give the method another name"
+            )
+        method = function_of(inspect.getattr_static(cls, name))
+        if method is not None:  # as with `@handler`, a subclass removes it with `name = None`
+            _check_override(cls, name, method, member.message_class)
+            rules[member.message_class] = (
+                Rule.of(handler_for(member.message_class, method), None),
+            )
+    return rules
+
+
+def _check_override(cls: type[Any], name: str, method: object, message_class: type[Any]) -> None:
+    """Check that what *cls* has under the name of an `@actormethod` can handle its message."""
+    where = f"{cls.__qualname__}.{name} overrides the @actormethod {name_of_message(message_class)}"
+    if not inspect.isfunction(method) or handler_mark_of(method) is not None:
+        raise TypeError(
+            f"{where}, so it must be an ordinary method without @handler, got {quoted(method)}; "
+            "give it another name"
+        )
+    if inspect.isgeneratorfunction(method):
+        raise TypeError(f"{where}, but is a generator function; put @program above it")
 
 
 def _check_hooks(cls: type[Any]) -> None:
@@ -227,9 +287,12 @@ def _check_declared(
             function = type_rules[0].function
             name = getattr(function, "__name__", None) or quoted(function)
             present = " | ".join(names) or "Never"
-            needed = " | ".join([*names, message_type.__name__])
+            missing = message_type.__name__
+            if is_method_message(message_type):
+                missing = f'MessageTo["{cls.__name__}"]'
+            needed = " | ".join([*names, missing])
             raise TypeError(
-                f"{cls.__qualname__}.{name} handles {message_type.__name__}, which "
+                f"{cls.__qualname__}.{name} handles {name_of_message(message_type)}, which "
                 f"Actor[{present}] does not declare; write Actor[{needed}]"
             )
     if behavior.catch_all is not None:
@@ -242,6 +305,11 @@ def _check_declared(
                 f"{cls.__qualname__} declares {message.__name__} but has no handler for it; "
                 "put @handler above a method that takes it, or add an on_receive"
             )
+            if message is MessageTo:
+                behavior.incomplete = (
+                    f"{cls.__qualname__} declares MessageTo[...] but has no such message; put "
+                    "@actormethod above a method"
+                )
             # If the class has no methods, defer the error to `spawn`. We need this for as long as
             # cloudpickle restores a class by creating it empty and adding the methods later; see
             # `_make_skeleton_class`:
@@ -280,7 +348,11 @@ def check_become(handlers: tuple[Callable[[Any], Any], ...]) -> None:
         for message_type, _ in messages:
             other = unguarded.get(message_type)
             if other is not None:
-                which = "all other messages" if message_type is object else message_type.__name__
+                which = (
+                    "all other messages"
+                    if message_type is object
+                    else name_of_message(message_type)
+                )
                 raise TypeError(f"become: {other} and {name} both handle {which}; leave one out")
             unguarded[message_type] = name
 
@@ -311,6 +383,8 @@ def _read_handled_types(handler: Any, source: Any) -> MessageTypes:
     if isinstance(handler, type):
         raise TypeError(f"become: expected a handler such as self.locked, got the class {name}")
     refuse_generator(name, source)
+    if classes := _classes_of_actor_method(handler):
+        return tuple(MessageType(message_class, None) for message_class in classes)
     if handler_mark_of(source) is not None:
         messages = resolve_handler_mark(owner, source.__name__, source).messages
     else:
@@ -337,6 +411,13 @@ def _read_handled_types(handler: Any, source: Any) -> MessageTypes:
     return messages
 
 
+def _classes_of_actor_method(handler: object) -> list[type[Any]]:
+    """Return the message classes of a bound `@actormethod` or its override; otherwise none."""
+    if not isinstance(handler, types.MethodType):
+        return []
+    return message_classes(class_of(handler.__self__), getattr(handler, "__name__", ""))
+
+
 def behavior_for_become(
     own: Behavior, actor: object, handlers: tuple[Callable[[Any], Any], ...]
 ) -> Behavior:
@@ -346,11 +427,13 @@ def behavior_for_become(
     class.
     """
     sources = tuple(function_behind(handler) for handler in handlers)
+    # On its class, an `@actormethod` is a message class, which knows the function.
+    members = [getattr(type(actor), getattr(source, "__name__", ""), None) for source in sources]
     is_shared = all(
         isinstance(handler, types.MethodType)
         and handler.__self__ is actor
-        and getattr(class_of(actor), source.__name__, None) is source
-        for handler, source in zip(handlers, sources, strict=True)
+        and getattr(member, "__effactor_method__", member) is source
+        for handler, source, member in zip(handlers, sources, members, strict=True)
     )
     if is_shared and sources in own.become_cache:
         return own.become_cache[sources]
@@ -359,9 +442,12 @@ def behavior_for_become(
     priorities: dict[type[Any], int] = {}
     for handler, source in zip(handlers, sources, strict=True):
         when = _guard(handler)
-        rule = Rule(_with_self(handler, actor), when, inspect.isasyncgenfunction(source))
+        streams = inspect.isasyncgenfunction(source)
         rules = unguarded if when is None else guarded
         for message_type, priority in handled_types(handler):
+            is_of_method = hasattr(message_type, "__effactor_method__")
+            receive = _taking(message_type, handler) if is_of_method else handler
+            rule = Rule(_with_self(receive, actor), when, streams)
             rules[message_type] = (*rules.get(message_type, ()), rule)
             if priority is not None:
                 priorities[message_type] = priority
@@ -372,6 +458,13 @@ def behavior_for_become(
     if is_shared:
         own.become_cache[sources] = behavior
     return behavior
+
+
+def _taking(message_type: type[Any], handler: Callable[..., Any]) -> Callable[[Any], Any]:
+    """Adapt a bound `@actormethod`, so that it takes its message. Other handlers already do."""
+    if isinstance(handler, types.MethodType) and message_type in _classes_of_actor_method(handler):
+        return types.MethodType(handler_for(message_type, handler.__func__), handler.__self__)
+    return handler
 
 
 def _with_self(handler: Callable[[Any], Any], actor: object) -> Callable[[Any, Any], Any]:
@@ -397,7 +490,7 @@ def _owner(handler: object) -> type[Any]:
     source = function_behind(handler)
     cls: type[Any] = class_of(getattr(handler, "__self__", handler))
     for base in cls.__mro__:
-        if any(value is source for value in vars(base).values()):
+        if any(function_of(value) is source for value in vars(base).values()):
             return base
     return cls
 

@@ -8,6 +8,8 @@ from typing_extensions import override
 
 from effactor._internal.errors import EffactorError, join_truncated
 from effactor._internal.quoting import error_text, quoted
+from effactor.actors._message import Message
+from effactor.actors._methods import is_method_message, name_of_message
 
 
 class AskFailed(EffactorError):
@@ -111,6 +113,7 @@ class Unhandled(AskFailed):
     """
 
     _has_namesake = False
+    _actor_method = ""  # one of the actor's `@actormethod`s, if it may have been called by mistake
 
     def __init__(self, target: str, message: object, handled: tuple[str, ...] = ()) -> None:
         super().__init__(target, message, handled)
@@ -123,10 +126,21 @@ class Unhandled(AskFailed):
         if self.handled:
             hint = f"it handles {', '.join(self.handled)}"
         else:
-            hint = "it has no handlers; mark a method with @handler, or define on_receive"
+            hint = (
+                "it has no handlers; mark a method with @actormethod or @handler, or define "
+                "on_receive"
+            )
         if isinstance(self.message, type):
-            hint += f" (the message is a class: send an instance, {self.message.__name__}(...))"
-        name = type(self.message).__name__
+            hint += (
+                f" (the message is a class: send an instance, {name_of_message(self.message)}(...))"
+            )
+        elif self._actor_method:
+            method = self._actor_method.rpartition(".")[2]
+            hint += (
+                f" (a call such as self.{method}(...) runs the method and gives its result; to "
+                f"build the message, write {self._actor_method}(...))"
+            )
+        name = name_of_message(type(self.message))
         if self._has_namesake:
             hint = (
                 f"it handles another class with that name; if {name} was defined again, as by a "
@@ -138,9 +152,12 @@ class Unhandled(AskFailed):
 
 def unhandled_by(target: str, message: object, handled: tuple[type[Any], ...]) -> Unhandled:
     """Return the error for a message that an actor with handlers for these classes has refused."""
-    error = Unhandled(target, message, tuple(each.__name__ for each in handled))
+    error = Unhandled(target, message, tuple(map(name_of_message, handled)))
+    methods = [each for each in handled if is_method_message(each)]
+    if methods and Message not in type(message).__mro__:
+        error._actor_method = name_of_message(methods[0])
     # If the class itself is among them, then a guard has refused the message.
-    if type(message).__name__ in error.handled and type(message) not in handled:
+    if name_of_message(type(message)) in error.handled and type(message) not in handled:
         error._has_namesake = True
     return error
 

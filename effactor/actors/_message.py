@@ -118,6 +118,8 @@ def declaration_of(message_type: type[Any]) -> Declaration:
 
 def reply_type_of(message_type: type[Any]) -> Any:
     """Return the reply type that a message class declares, or `Any` if it declares none."""
+    if hasattr(message_type, "__effactor_reply__"):  # the message of an `@actormethod`
+        return message_type.__effactor_reply__()
     arguments = arguments_of(message_type, Message)
     return Any if arguments is None else _evaluate_annotation(message_type, arguments[0])
 

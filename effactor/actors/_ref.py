@@ -34,6 +34,7 @@ from effactor.actors._checks import check_options
 from effactor.actors._envelope import Asking, SendOptions, Streaming
 from effactor.actors._errors import AskFailed, UnboundRef
 from effactor.actors._message import Query
+from effactor.actors._methods import message_classes, name_of_message
 from effactor.programs._program import Program
 
 if TYPE_CHECKING:
@@ -169,6 +170,19 @@ class ActorRef(Generic[M_contra]):
                 f"ActorRef.at: path must look like '/inventory' or '/shop/till', got {quoted(path)}"
             )
         return cls(path, None, _unbound(path, None))
+
+    if not TYPE_CHECKING:
+
+        def __getattr__(self, name: str) -> Never:
+            """Raise `AttributeError`, with advice for those who call the actor's method here."""
+            text = f"'ActorRef' object has no attribute {name!r}"
+            if not name.startswith("_"):
+                # Only the ref of a single, local actor knows the actor's class.
+                actor = getattr(self._binding, "actor", None)
+                known = message_classes(type(actor), name)
+                message = name_of_message(known[0]) if known else f"YourActor.{name}"
+                text += f"; send an @actormethod as a message: await ref.ask({message}(...))"
+            raise AttributeError(text, name=name, obj=self)
 
     @property
     def name(self) -> str:

@@ -24,7 +24,7 @@ from functools import cache, cached_property
 from inspect import CO_GENERATOR, getattr_static
 from os.path import basename
 from types import CodeType, FunctionType, ModuleType
-from typing import TYPE_CHECKING, Final, final
+from typing import TYPE_CHECKING, Final, NamedTuple, final
 
 from effactor._internal.module_names import is_effactor_module
 from effactor.programs._program import Program
@@ -86,6 +86,27 @@ def warn_of_forgotten_steps(definition: object, owner: type | None = None) -> No
         if (file, code, line) not in _warned:
             _warned.add((file, code, line))
             warn_of_unrun_program(code.co_name, file, line, advice_for(code))
+
+
+class Source(NamedTuple):
+    """The syntax tree of a function, and where that function stands."""
+
+    tree: ast.FunctionDef | ast.AsyncFunctionDef
+    file: str
+    offset_of_lines: int
+
+    def line_of(self, node: ast.expr) -> int:
+        return self.offset_of_lines + node.lineno
+
+
+def source_of(definition: object) -> Source | None:
+    """Parse a user's function, which may be decorated. Return None if it has no source."""
+    function = _undecorated(definition)
+    if function is None or is_effactor_module(str(function.__module__)):
+        return None
+    code = function.__code__
+    tree = _parse(code, linecache.getlines(code.co_filename, function.__globals__))
+    return None if tree is None else Source(tree, code.co_filename, _offset_of_lines(code))
 
 
 def _undecorated(function: object) -> FunctionType | None:

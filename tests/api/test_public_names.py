@@ -29,6 +29,7 @@ Interrupted free_ask free_tell free_stop free_join free_spawn free_lookup free_w
 free_self free_sleep free_now free_random free_uuid free_log free_call free_thread
 zip_ gather traverse race
 at_least bracket scoped catch Effect perform handle on recurs spaced exponential Actor ActorRef
+MessageTo actormethod
 ActorSystem Message handler pool Terminated SendOptions Middleware Mailbox MemoryMailbox
 FastMailbox ThreadedMailbox OneForOneStrategy AllForOneStrategy Directive StopMode StopPolicy
 AfterIdle AfterMessage VirtualActorRegistry RegistryStore EffactorError AskFailed AskTimeout

@@ -282,7 +282,7 @@ async def test_an_actor_without_handlers_says_how_to_add_one(system: ActorSystem
             return message
 
     ref = await system.spawn(Unmarked)
-    with pytest.raises(Unhandled, match="mark a method with @handler, or define on_receive"):
+    with pytest.raises(Unhandled, match="with @actormethod or @handler, or define on_receive"):
         await ref.ask(1.5)
 
 

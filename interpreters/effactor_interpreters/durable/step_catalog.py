@@ -38,6 +38,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
 from effactor._internal.fields import fields
 from effactor._internal.module_names import importable_module, module_of
 from effactor._internal.quoting import class_of
+from effactor.actors._methods import ActorMethod
 from effactor.programs._structure import ProgramNode
 from effactor.topics._topic import Topic
 from effactor_interpreters.durable.machine.global_reads import GlobalRead, global_reads
@@ -213,7 +214,7 @@ class StepCatalog:
             # `self.run = os.system` would put `os.system` on the allowlist.
             if name == "__init__":
                 continue
-            if type(member) in {staticmethod, classmethod}:
+            if type(member) in {staticmethod, classmethod, ActorMethod}:
                 yield _Mention(member.__func__, None, is_only_called=True)
             elif type(member) is property:
                 yield _Mention(member.fget, None, is_only_called=True)

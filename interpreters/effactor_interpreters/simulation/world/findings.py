@@ -24,6 +24,7 @@ from uuid import UUID
 from effactor._internal.fields import names_of
 from effactor.actors._errors import ActorStopped, HandlerFailed, unhandled_by
 from effactor.actors._message import Message, TaskMessage, reply_type_of
+from effactor.actors._methods import is_method_message, name_of_message
 from effactor.actors._ref import ActorRef
 from effactor.programs._errors import CleanupFailed, Failed, is_one_of
 from effactor.programs._names import brief
@@ -248,11 +249,13 @@ class UnreceivedErrors:
             excuse = self._excuse_for_crash(cell, failure.message, error)
         message_type = type(failure.message)
         request = message_type.__name__ if Message in message_type.__mro__ else "Request"
+        declaration = f"class {request}(Message[..., {type(error).__name__}])"
+        if is_method_message(message_type):
+            declaration = f"@actormethod(raises={type(error).__name__})"
         advice = (
             f"{failure.target} has crashed with this error, and a program has caught the "
-            "HandlerFailed: fix the handler, declare the error as in "
-            f"class {request}(Message[..., {type(error).__name__}]), name it in the supervisor "
-            "strategy"
+            f"HandlerFailed: fix the handler, declare the error as in {declaration}, name it in "
+            "the supervisor strategy"
         )
         self._add(_Finding(error, advice, excuse, failure))
 
@@ -300,12 +303,14 @@ class UnreceivedErrors:
         reply = _required_reply(message_type)
         if not reply or self.is_after_final_stop or self._record.has_ended:
             return
-        name = type(message).__name__
+        name = name_of_message(message_type)
         error = TypeError(
             f"{_handler_of(cell, message)} returned None for {brief(message)}, but {name} declares "
             f"a reply of type {reply}"
         )
         advice = f'write "return ..." in the handler, declare {name}(Message[{reply} | None])'
+        if is_method_message(message_type):
+            advice = f'write "return ..." in the method, annotate it with "-> {reply} | None"'
         self._add_and_fail_now(_Finding(error, advice))
 
     def _add_and_fail_now(self, finding: _Finding) -> None:

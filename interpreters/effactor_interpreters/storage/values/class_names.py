@@ -31,6 +31,7 @@ from effactor._internal.module_names import (
     public_package,
 )
 from effactor._internal.quoting import class_of, quoted
+from effactor.actors._methods import message_classes
 from effactor_interpreters.storage.django_databases import has_django_app
 from effactor_interpreters.storage.values.refusal import MissingClass
 
@@ -91,7 +92,7 @@ class ClassNames:
         cls = self._classes_by_name.get(name) or self._look_up(name)
         if cls is None:
             former = name.partition("=")[0]
-            way_out = f"import its module, or add ActorSystem(renames={{{former!r}: NewClass}})"
+            way_out = f"import its module, or add ActorSystem(renames={_entry_of_renames(former)})"
             if has_django_app():  # its worker has no `renames=`
                 way_out = "import its module, or let its old name refer to the class again"
             if is_effactor_module(name.partition(":")[0]):
@@ -111,9 +112,17 @@ class ClassNames:
             return cls
         return self._look_up(name)
 
+    def _renamed(self, dotted: str) -> type[Any] | None:
+        """Follow `renames=`. A renamed class takes along what is in it, such as `@actormethod`s."""
+        if dotted in self.renames:
+            return self.renames[dotted]
+        outer, _, inner = dotted.rpartition(".")
+        member: Any = _member(self.renames.get(outer), inner)
+        return member if issubclass(type(member), type) else None
+
     def _look_up(self, name: str) -> type[Any] | None:
         variable, _, own_name = name.partition("=")
-        cls = self.renames.get(variable.replace(":", "."))
+        cls = self._renamed(variable.replace(":", "."))
         if cls is None:
             cls = _loaded_class(variable)
             if cls is not None and own_name and cls.__name__ != own_name:
@@ -190,6 +199,25 @@ def _variables(scope: object) -> Mapping[str, object]:
     return variables
 
 
+def _member(scope: Any, name: str) -> object:
+    """Return a variable of a module or class. An `@actormethod` may have moved to a base class."""
+    messages = message_classes(scope, name) if issubclass(type(scope), type) else []
+    return messages[0] if messages else _variables(scope).get(name)
+
+
+def _entry_of_renames(former: str) -> str:
+    """Suggest the entry of `renames=` that finds the missing class with this stored name."""
+    module, _, path = former.partition(":")
+    outer, _, _ = path.rpartition(".")
+    if not outer:
+        return f"{{{former!r}: NewClass}}"
+    # The name may be that of an `@actormethod`. Then either the method or its actor was renamed.
+    actor = f"{module}:{outer}"
+    if _loaded_class(actor) is None:
+        return f"{{{actor!r}: NewClass}}"
+    return f"{{{former!r}: {outer}.new_name}}"
+
+
 def _loaded_class(name: str) -> Any:
     module, _, path = name.rpartition(":")
     if _PUBLIC_MODULE.fullmatch(module) and path in _exported_names(module):
@@ -200,7 +228,7 @@ def _loaded_class(name: str) -> Any:
     for home in homes:
         found: object = sys.modules.get(home)
         for part in path.split("."):
-            found = _variables(found).get(part)
+            found = _member(found, part)
         if issubclass(type(found), type):
             return found
     return _private_class(module, path) if is_effactor_module(module) else None

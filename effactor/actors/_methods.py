@@ -1,0 +1,342 @@
+"""`@actormethod`, which derives a message class from a method's signature.
+
+On its class, such a method is an ordinary frozen dataclass with the method's qualified name. So
+pickle, codecs, traces and `answers=` treat `Counter.add(5)` like any hand-written message. The
+actor's dispatch table gets a generated handler, which passes the fields to the method.
+
+Invariants:
+
+* `Counter.add` is always the same class, also when it is read from a subclass that inherits it.
+* A message is no routine for `inspect`, or the digests of durable steps would ignore its fields.
+
+Rejected:
+
+* Letting `@handler` guess. `def take(self, customer: str)` already means "handles every string".
+* A proxy, as in `ref.add(5)`. Python cannot type it, and it would need a form for each way to send.
+* A metaclass as the descriptor. `inspect.isroutine` would then be true for each message.
+* Slots. A pickle from before a new parameter could not find that parameter's default.
+"""
+
+from __future__ import annotations
+
+import dataclasses
+import inspect
+import types
+from collections.abc import AsyncIterator, Callable, Coroutine, Hashable
+from contextlib import aclosing, suppress
+from functools import wraps
+from typing import (
+    TYPE_CHECKING,
+    Any,
+    ClassVar,
+    Concatenate,
+    Final,
+    Generic,
+    Never,
+    Protocol,
+    Self,
+    final,
+    overload,
+)
+
+from typing_extensions import ParamSpec, TypeVar
+
+from effactor._internal.quoting import quoted
+from effactor._internal.typevars import E1, E2, E3, E, R
+from effactor.actors._annotations import annotated_reply, signature
+from effactor.actors._handler import handler_mark_of
+from effactor.actors._message import Message
+from effactor.programs._program import Program
+from effactor.programs._type_hints import union
+
+P = ParamSpec("P")
+S = TypeVar("S")
+S_contra = TypeVar("S_contra", contravariant=True)
+Returned_co = TypeVar("Returned_co", covariant=True)
+
+_ABSENT: Final[Any] = object()
+
+
+class MessageTo(Generic[S_contra]):
+    """The type of all messages that the `@actormethod`s of an actor class build.
+
+    With `class Counter(Actor[MessageTo["Counter"]])`, type checkers refuse the messages of other
+    actors. The refs then have the type `ActorRef[MessageTo[Counter]]`. This is optional: a plain
+    `Actor` accepts every message as far as type checkers know.
+    """
+
+    __slots__ = ()
+
+
+class MethodMessage(MessageTo[S_contra], Message[R, E]):
+    """The base class of the messages that `@actormethod` derives."""
+
+    # The decorated function. `actormethod` sets it. `become` reads it, and so do error messages,
+    # to recognize such a message.
+    __effactor_method__: ClassVar[Callable[..., Any]]
+    # The type of the reply, once `__effactor_reply__` has been able to evaluate it.
+    __effactor_evaluated_reply__: ClassVar[Any] = _ABSENT
+
+    def __new__(cls, /, *args: object, **_kwargs: object) -> Self:
+        if args and hasattr(type(args[0]), "__effactor_root__"):
+            raise TypeError(
+                f"{name_of_message(cls)}(...) builds a message, so it takes no actor; to call the "
+                f"method, write self.{cls.__name__}(...) or super().{cls.__name__}(...)"
+            )
+        return object.__new__(cls)
+
+    @classmethod
+    def __effactor_reply__(cls) -> Any:
+        """Return the type of the reply, for `reply_type_of`.
+
+        The method's return annotation may name a class that is defined later, such as the actor's
+        own. Until then, the type is `Any`.
+        """
+        if cls.__effactor_evaluated_reply__ is _ABSENT:
+            with suppress(NameError):
+                cls.__effactor_evaluated_reply__ = annotated_reply(object, cls.__effactor_method__)
+        reply = cls.__effactor_evaluated_reply__
+        return Any if reply is _ABSENT else reply
+
+
+def is_method_message(cls: type[object]) -> bool:
+    """Return whether `@actormethod` has derived this class."""
+    return issubclass(cls, MethodMessage)
+
+
+def name_of_message(cls: type[object]) -> str:
+    """Name a message class as its sender writes it, such as `Take` or `Counter.add`."""
+    if is_method_message(cls):
+        return cls.__qualname__.rpartition("<locals>.")[2]
+    return cls.__name__
+
+
+@final
+class ActorMethod(Generic[P, Returned_co, R, E]):
+    """A decorated method: the message class on its class, and the method on an instance.
+
+    The method returns `Returned_co`, such as a coroutine, and its message has the reply `R`.
+    """
+
+    def __init__(self, function: Callable[..., Any], message_class: type[Any]) -> None:
+        self.__func__: Callable[..., Any] = function  # named as in `staticmethod`
+        self.message_class: type[Any] = message_class
+
+    @overload
+    def __get__(self, actor: None, owner: type[S], /) -> Callable[P, MethodMessage[S, R, E]]: ...
+    @overload
+    def __get__(self, actor: object, owner: Any = None, /) -> Callable[P, Returned_co]: ...
+    def __get__(self, actor: object, _owner: Any = None, /) -> Any:
+        return self.message_class if actor is None else types.MethodType(self.__func__, actor)
+
+    if not TYPE_CHECKING:
+
+        def __call__(self, *_args: object, **_kwargs: object) -> Never:
+            """Explain the mistake of a decorator above `@actormethod`, which calls this object."""
+            raise misplaced_decorator_error(self.message_class)
+
+
+def misplaced_decorator_error(message_class: type[object]) -> TypeError:
+    return TypeError(
+        f"@actormethod: {name_of_message(message_class)} has another decorator above "
+        "@actormethod; put @actormethod first, and leave out @handler"
+    )
+
+
+class Decorator(Protocol[E]):
+    """The type of `actormethod(raises=...)`, for methods that declare the failures `E`."""
+
+    @overload
+    def __call__(
+        self, method: Callable[Concatenate[Any, P], Coroutine[Any, Any, R]], /
+    ) -> ActorMethod[P, Coroutine[Any, Any, R], R, E]: ...
+    @overload
+    def __call__(
+        self, method: Callable[Concatenate[Any, P], Program[R, E1]], /
+    ) -> ActorMethod[P, Program[R, E1], R, E]: ...
+    @overload
+    def __call__(
+        self, method: Callable[Concatenate[Any, P], AsyncIterator[R]], /
+    ) -> ActorMethod[P, AsyncIterator[R], list[R], E]: ...
+    @overload
+    def __call__(self, method: Callable[Concatenate[Any, P], R], /) -> ActorMethod[P, R, R, E]: ...
+
+
+@overload
+def actormethod(
+    method: Callable[Concatenate[Any, P], Coroutine[Any, Any, R]], /
+) -> ActorMethod[P, Coroutine[Any, Any, R], R, Never]: ...
+@overload
+def actormethod(
+    method: Callable[Concatenate[Any, P], Program[R, E1]], /
+) -> ActorMethod[P, Program[R, E1], R, Never]: ...
+@overload
+def actormethod(
+    method: Callable[Concatenate[Any, P], AsyncIterator[R]], /
+) -> ActorMethod[P, AsyncIterator[R], list[R], Never]: ...
+@overload
+def actormethod(method: Callable[Concatenate[Any, P], R], /) -> ActorMethod[P, R, R, Never]: ...
+@overload
+def actormethod(*, raises: type[E]) -> Decorator[E]: ...
+@overload
+def actormethod(*, raises: tuple[type[E1], type[E2]]) -> Decorator[E1 | E2]: ...
+@overload
+def actormethod(*, raises: tuple[type[E1], type[E2], type[E3]]) -> Decorator[E1 | E2 | E3]: ...
+@overload
+def actormethod(*, raises: tuple[type[E], ...] = ()) -> Decorator[E]: ...
+def actormethod(method: Any = _ABSENT, /, *, raises: Any = ()) -> Any:
+    """Make an actor's method a message: `await counter.ask(Counter.add(5))`.
+
+    On the class, `Counter.add` is a message class: a frozen dataclass with a field for each
+    parameter. The method is its handler, and the method's return annotation is the type of the
+    reply. On an instance, `self.add(5)` is the ordinary method. An override in a subclass also
+    handles the message, with or without the decorator.
+
+    Args:
+        method: A `def`, an `async def`, a `@program` or an async generator. It may not have
+            `*args`, `**kwargs` or a mutable default.
+        raises: The class of a declared failure, or a tuple of classes. They are the `E` of
+            `Message[R, E]`: the sender gets such a failure, and the actor is not restarted.
+
+    Returns:
+        The decorated method, or a decorator if *method* is left out.
+
+    Raises:
+        TypeError: If the parameters of *method* cannot be the fields of a message, or if *raises*
+            has something other than classes.
+    """
+    failures: tuple[Any, ...] = raises if type(raises) is tuple else (raises,)  # pyright: ignore[reportUnknownVariableType]
+    if not all(isinstance(failure, type) for failure in failures):
+        raise TypeError(
+            "@actormethod: raises must be a class or a tuple of classes, as in "
+            f"raises=(SoldOut, Closed), got {quoted(raises)}"
+        )
+
+    def decorate(function: Any) -> ActorMethod[..., Any, Any, Any]:
+        _check_function(function)
+        return ActorMethod(function, _message_class(function, failures))
+
+    return decorate if method is _ABSENT else decorate(method)
+
+
+def _check_function(function: object) -> None:
+    if isinstance(function, type):
+        raise TypeError(
+            f"@actormethod: expected a method, got the class {function.__name__}; to declare a "
+            f"failure, write @actormethod(raises={function.__name__})"
+        )
+    if not inspect.isfunction(function):
+        raise TypeError(
+            f"@actormethod: expected an ordinary method that takes self, got {quoted(function)}"
+        )
+    where = f"@actormethod: {function.__qualname__}"
+    if handler_mark_of(function) is not None:
+        raise TypeError(
+            f"{where} also has @handler; keep @actormethod to send the arguments as the message, "
+            "or @handler to receive a message class"
+        )
+    if inspect.isgeneratorfunction(function):
+        raise TypeError(f"{where} is a generator function; put @program below @actormethod")
+    parameters = list(signature(function).parameters.values())
+    if not parameters or parameters[0].kind is inspect.Parameter.KEYWORD_ONLY:
+        raise TypeError(f"{where} takes no self; write def {function.__name__}(self, ...)")
+    for parameter in parameters:
+        if parameter.kind in {parameter.VAR_POSITIONAL, parameter.VAR_KEYWORD}:
+            raise TypeError(
+                f"{where} takes {parameter}, but a message has fixed fields; name each parameter, "
+                "or take a tuple or a mapping"
+            )
+        if not isinstance(parameter.default, Hashable):
+            raise TypeError(
+                f"{where}: all messages would share the default of {parameter.name}, "
+                f"{quoted(parameter.default)}; use None or an immutable value, such as a tuple"
+            )
+
+
+def _message_class(function: Callable[..., Any], failures: tuple[Any, ...]) -> Any:
+    annotations: dict[str, Any] = {}
+    namespace: dict[str, Any] = {
+        "__annotations__": annotations,
+        "__doc__": function.__doc__,
+        "__module__": function.__module__,
+        "__qualname__": function.__qualname__,
+        "__effactor_method__": staticmethod(function),
+    }
+    _self, *parameters = signature(function).parameters.values()
+    for parameter in parameters:
+        is_annotated = parameter.annotation is not parameter.empty
+        annotations[parameter.name] = parameter.annotation if is_annotated else Any
+        has_default = parameter.default is not parameter.empty
+        namespace[parameter.name] = dataclasses.field(
+            default=parameter.default if has_default else dataclasses.MISSING,
+            kw_only=parameter.kind is parameter.KEYWORD_ONLY,
+        )
+    generic: Any = MethodMessage  # its type arguments are known only at run time
+    base = generic[Any, Any, union(failures) if failures else Never]
+    cls: Any = types.new_class(
+        function.__name__, (base,), None, lambda body: body.update(namespace)
+    )
+    dataclasses.dataclass(cls, frozen=True)
+    # Evaluate the reply's type now if we can, because it may name a local variable.
+    cls.__effactor_reply__()
+    return cls
+
+
+def function_of(member: Any) -> Any:
+    """Return the function of an `@actormethod`, and any other member of a class unchanged."""
+    return member.__func__ if type(member) is ActorMethod else member
+
+
+def message_classes(cls: type[object], name: str) -> list[type[Any]]:
+    """Return the message classes of the method *name* and of those it overrides, nearest first."""
+    members = (vars(base).get(name) for base in cls.__mro__)
+    return [member.message_class for member in members if type(member) is ActorMethod]
+
+
+_CALLER: Final = """
+def call(actor, message):
+    return function(actor{arguments})
+
+async def wait(actor, message):
+    return await function(actor{arguments})
+"""
+
+
+def handler_for(message_class: type[Any], function: Callable[..., Any]) -> Callable[..., Any]:
+    """Return a handler that calls *function* with the actor and the fields of a message.
+
+    The handler is of the same kind as the function, because dispatchers and streams depend on that.
+
+    Raises:
+        TypeError: If *function*, an override, cannot take those fields.
+    """
+    fields = dataclasses.fields(message_class)
+    positional = [field.name for field in fields if not field.kw_only]
+    keywords = [field.name for field in fields if field.kw_only]
+    try:
+        signature(function).bind(None, *positional, **dict.fromkeys(keywords))
+    except TypeError as error:
+        raise TypeError(
+            f"@actormethod: {function.__qualname__} overrides {name_of_message(message_class)}, "
+            f"but cannot take that message's arguments ({error}); keep the parameters, and give "
+            "each new one a default"
+        ) from None
+    arguments = "".join(f", message.{name}" for name in positional)
+    arguments += "".join(f", {name}=message.{name}" for name in keywords)
+    # We generate the call, as `dataclasses` does. A loop over the fields would make each ask a
+    # third slower. The file name is ours, so that reports do not take the frame for the user's.
+    generated: dict[str, Any] = {"function": function}
+    exec(compile(_CALLER.format(arguments=arguments), _GENERATED_FILE, "exec"), generated)  # noqa: S102
+    call = generated["call"]
+
+    async def stream(actor: object, message: object) -> AsyncIterator[object]:
+        async with aclosing(call(actor, message)) as items:
+            async for item in items:
+                yield item
+
+    if inspect.isasyncgenfunction(function):
+        return wraps(function)(stream)
+    return wraps(function)(generated["wait"] if inspect.iscoroutinefunction(function) else call)
+
+
+_GENERATED_FILE: Final = f"{__file__}:generated"
