@@ -10,6 +10,7 @@ from vocabulary import Counter, Get, Inc, Reserve, counter, shop
 
 from effactor import ActorRef, Effect, Program, free_ask, perform, pure
 from effactor.interpreters import SimulatedRun, Simulation, Verdict, explore, replay, simulate
+from effactor.programs import Exit
 
 
 class Draw(Effect[int]):
@@ -59,6 +60,7 @@ assert_type(simulate(silent), SimulatedRun[None])
 assert_type(simulate(without_actors), SimulatedRun[str])
 assert_type(simulate(partial(loads, rows=3)), SimulatedRun[int])
 assert_type(simulate(scenario).value, int)
+assert_type(simulate(count).outcome, Exit[int, Any])
 assert_type(simulate(lambda sim: sim.run(count)), SimulatedRun[int])
 
 assert_type(replay(count, "ef6:"), SimulatedRun[int])
