@@ -287,6 +287,15 @@ class ProgramNode:
     def __repr__(self) -> str:
         return render(self)
 
+    def _render_with(self, write: Callable[[object], str]) -> str:
+        """Return this node's part of a repr. *write* formats a value that the node holds."""
+        parts = [
+            f"{name}={write(content)}"
+            for name, content in fields(self)
+            if not _is_omitted(name, content)
+        ]
+        return f"{type(self).__name__}({', '.join(parts)})"
+
 
 class FunctionValue(ProgramNode):
     """Base class of callable objects that are compared, hashed and pickled by their fields."""
@@ -485,11 +494,6 @@ def render(root: object) -> str:
         nodes_seen += 1
         if nodes_seen >= _REPR_NODES or depth >= _REPR_DEPTH:
             return "..."
-        parts = [
-            f"{name}={write(content, depth + 1)}"
-            for name, content in fields(value)
-            if not _is_omitted(name, content)
-        ]
-        return f"{type(value).__name__}({', '.join(parts)})"
+        return value._render_with(lambda content: write(content, depth + 1))
 
     return write(root, 0)

@@ -187,6 +187,26 @@ def test_a_repr_reads_as_an_expression() -> None:
     )
 
 
+def test_a_call_of_a_program_function_prints_as_it_was_written() -> None:
+    assert repr(block(1, ref, key="k")) == "block(1, ActorRef.at('/a'), key='k')"
+    assert repr(block(1, key=block(2)).attempt()) == "Attempt(source=block(1, key=block(2)))"
+
+
+def test_a_call_of_a_local_program_function_prints_without_the_enclosing_function() -> None:
+    @program
+    def local() -> Do[int]:
+        return (yield from pure(1))
+
+    assert repr(local()) == "local()"
+
+
+def test_the_repr_of_deeply_nested_calls_is_cut_short() -> None:
+    value = block(0)
+    for _ in range(2_000):
+        value = block(0, key=value)
+    assert repr(value) == "block(0, key=" * 6 + "..." + ")" * 6
+
+
 def test_unhashable_leaves_say_so() -> None:
     with pytest.raises(TypeError, match="unhashable"):
         hash(pure([1]))
