@@ -121,9 +121,8 @@ def test_a_public_module_shows_its_public_names(module: Any) -> None:
         _ = module.no
 
 
-@pytest.mark.parametrize("part", ["actors", "coordination", "middleware", "schedules"])
-def test_the_example_of_a_package_runs(part: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    text = getattr(effactor, part).__doc__.partition("::\n")[2]
+def run_example_of(package: ModuleType, monkeypatch: pytest.MonkeyPatch) -> None:
+    text = str(package.__doc__).partition("::\n")[2]
     assert "import" in text
     lines = takewhile(lambda line: line[:4].isspace() or not line, text.splitlines())
     example = ModuleType("example")  # actors look for the types in their annotations there
@@ -131,6 +130,22 @@ def test_the_example_of_a_package_runs(part: str, monkeypatch: pytest.MonkeyPatc
     exec(textwrap.dedent("\n".join(lines)), vars(example))  # noqa: S102 - ours
     if "main" in vars(example):
         asyncio.run(example.main())
+
+
+@pytest.mark.parametrize("part", ["actors", "coordination", "middleware", "schedules"])
+def test_the_example_of_a_package_runs(part: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    run_example_of(getattr(effactor, part), monkeypatch)
+
+
+def test_the_example_of_effactor_runs_one_program_in_three_interpreters(
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    run_example_of(effactor, monkeypatch)
+    live, *drawing, simulated = capsys.readouterr().out.splitlines()
+    assert live == "5"
+    assert re.findall(r"─ (tell|ask|stop) ", "\n".join(drawing)) == ["tell", "ask", "stop"]
+    assert drawing[-1] == "└─ returns 5"
+    assert simulated == "Succeeded(value=5)"
 
 
 def test_the_example_of_durable_runs(
