@@ -21,19 +21,35 @@ class _Subcommand(NamedTuple):
     short_help: str
 
 
+# The sections of `--help` by their headings, in the order in which it shows them.
+_SECTIONS: Final = {
+    "Programs": {
+        "run": _Subcommand("_run", "Run a program on asyncio."),
+        "dry-run": _Subcommand("_dry_run", "Show what a program would do, without running it."),
+        "simulate": _Subcommand(
+            "_simulate", "Search a scenario for race conditions and deadlocks."
+        ),
+        "replay": _Subcommand("_simulate", "Replay a failure from its token."),
+        "flow": _Subcommand("_flow", "Check and draw flows in YAML or JSON."),
+    },
+    "Durable runs and persistent actors": {
+        "runs": _Subcommand("_runs", "Show, signal, cancel, check and prune durable runs."),
+        "ui": _Subcommand("_ui", "Show and repair durable runs in a browser."),
+        "migrations": _Subcommand(
+            "_migrations", "Print the SQL for effactor's tables on Postgres."
+        ),
+        "outbox": _Subcommand(
+            "_outbox", "Show and retry what persistent actors have not delivered."
+        ),
+    },
+    "Streams and messaging": {
+        "worker": _Subcommand("_worker", "Run the agents of a stream processing app."),
+        "topics": _Subcommand("_topics", "Show the state of topics on Kafka."),
+        "mailbox": _Subcommand("_mailbox", "List and resend the dead letters of a Redis mailbox."),
+    },
+}
 _COMMANDS: Final = {
-    "run": _Subcommand("_run", "Run a program on asyncio."),
-    "simulate": _Subcommand("_simulate", "Search a scenario for race conditions and deadlocks."),
-    "replay": _Subcommand("_simulate", "Replay a failure from its token."),
-    "dry-run": _Subcommand("_dry_run", "Show what a program would do, without running it."),
-    "runs": _Subcommand("_runs", "Show, signal, cancel, check and prune durable runs."),
-    "ui": _Subcommand("_ui", "Show and repair durable runs in a browser."),
-    "migrations": _Subcommand("_migrations", "Print the SQL for effactor's tables on Postgres."),
-    "outbox": _Subcommand("_outbox", "Show and retry what persistent actors have not delivered."),
-    "flow": _Subcommand("_flow", "Check and draw flows in YAML or JSON."),
-    "worker": _Subcommand("_worker", "Run the agents of a stream processing app."),
-    "topics": _Subcommand("_topics", "Show the state of topics on Kafka."),
-    "mailbox": _Subcommand("_mailbox", "List and resend the dead letters of a Redis mailbox."),
+    name: subcommand for section in _SECTIONS.values() for name, subcommand in section.items()
 }
 
 
@@ -52,6 +68,15 @@ class _LazyGroup(click.Group):
             module = import_module(f"{__package__}.{_COMMANDS[name].module}")
             command = getattr(module, name.replace("-", "_"))
         return name, command, other_args
+
+    @override
+    def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        """List the subcommands in sections, instead of click's one alphabetical list."""
+        width = max(map(len, _COMMANDS))  # so that the texts of all sections line up
+        for heading, section in _SECTIONS.items():
+            rows = [(name.ljust(width), each.short_help) for name, each in section.items()]
+            with formatter.section(heading):
+                formatter.write_dl(rows)
 
 
 @click.group(

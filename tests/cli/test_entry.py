@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import subprocess
 import sys
 from contextlib import redirect_stdout
@@ -205,6 +206,17 @@ def test_version_and_help(shell: Shell) -> None:
         result = shell.effactor(*arguments)
         assert result.status == 0
         assert "effactor run shop:checkout_all" in result.out or "simulate" in result.out
+
+
+def test_help_lists_the_commands_in_groups_with_those_for_programs_first(shell: Shell) -> None:
+    text = shell.effactor("--help").out
+    _options, *groups = re.findall(r"(?m)^(\w[\w ]*):\n((?:  .*\n)+)", text)
+    commands = [(heading, re.findall(r"(?m)^  (\S+)", rows)) for heading, rows in groups]
+    assert commands == [
+        ("Programs", ["run", "dry-run", "simulate", "replay", "flow"]),
+        ("Durable runs and persistent actors", ["runs", "ui", "migrations", "outbox"]),
+        ("Streams and messaging", ["worker", "topics", "mailbox"]),
+    ]
 
 
 @pytest.mark.process

@@ -23,8 +23,9 @@ HEAD = """\
 The command `effactor` runs, simulates and draws programs from a shell, and operates durable runs.
 It needs `pip install 'effactor[cli]'`, see [installation](../start/install.md).
 
-This page lists the commands. For the options of a command, its examples and its exit status, add
-`--help`, as in `effactor runs check --help`.
+This page lists the commands, and `effactor --help` groups them by what they are for. For the
+options of a command, its examples and its exit status, add `--help`, as in
+`effactor runs check --help`.
 """
 
 
