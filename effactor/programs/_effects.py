@@ -258,6 +258,9 @@ G5 = TypeVar("G5")
 # needs the last overload if the result is annotated with fewer effects. That overload can be
 # removed once mypy infers unions:
 # https://github.com/python/mypy/issues/12056
+#
+# The last two overloads take at least two handlers. Otherwise mypy would accept a single handler
+# through them, even if the result is annotated with further effects.
 # pyright: reportInvalidTypeVarUse=false
 @overload
 def handle(effect: type[Answerable[F, R]], /) -> HandlerBuilder[F, R]: ...
@@ -301,10 +304,12 @@ def handle(
 ) -> Handling[F1 | F2 | F3 | F4 | F5, E1 | E2 | E3 | E4 | E5, G1 | G2 | G3 | G4 | G5]: ...
 @overload
 def handle(
-    entry: HandlerEntry[F, E, G], /, *entries: HandlerEntry[F, E, G]
+    a: HandlerEntry[F, E, G], b: HandlerEntry[F, E, G], /, *entries: HandlerEntry[F, E, G]
 ) -> Handling[F, E, G]: ...
 @overload
-def handle(entry: Handling[Any, E, G], /, *entries: Handling[Any, E, G]) -> Handling[Any, E, G]: ...
+def handle(
+    a: Handling[Any, E, G], b: Handling[Any, E, G], /, *entries: Handling[Any, E, G]
+) -> Handling[Any, E, G]: ...
 def handle(*entries: Any) -> Any:
     """Install a handler for effects of a program: `handle(Sql)(function)(program)`.
 

@@ -250,6 +250,13 @@ groups = handle(
 )
 assert_type(groups, Handling[Sql | Llm | Clock | Email | Flag | One, Declined])
 
+# An annotation does not hide a forgotten handler.
+complete: Handling[Sql | Llm] = handle(on(Sql)(on_sql), on(Llm)(on_llm))
+one_of_two: Handling[Sql | Llm] = handle(on(Sql)(on_sql))  # type: ignore[arg-type]  # pyright: ignore[reportAssignmentType]
+two_of_three: Handling[Sql | Llm | Clock] = handle(on(Sql)(on_sql), on(Llm)(on_llm))  # type: ignore[assignment]  # pyright: ignore[reportAssignmentType]
+with_lambda: Handling[Sql | Clock] = handle(on(Clock)(lambda _: 1.0))  # type: ignore[arg-type]  # pyright: ignore[reportAssignmentType]
+two_lambdas: Handling[Sql | Clock | One] = handle(on(Clock)(lambda _: 1.0), on(One)(lambda _: 1))  # type: ignore[assignment]  # pyright: ignore[reportAssignmentType]
+
 on(Sql)(wrong_answer)  # type: ignore[arg-type]  # pyright: ignore[reportCallIssue, reportArgumentType]
 on(Get)  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
 handle()  # type: ignore[call-overload]  # pyright: ignore[reportCallIssue]
