@@ -130,7 +130,7 @@ def free_publish_gather(
 
 
 def free_subscribe(
-    topic: Topic[M] | Subscription[M], ref: ActorRef[M] | None = None
+    topic: Topic[M] | Subscription[M], ref: ActorRef[M] | None = None, /
 ) -> Program[None]:
     """Subscribe an actor to a topic, until the actor stops.
 
@@ -146,7 +146,7 @@ def free_subscribe(
 
 
 def free_unsubscribe(
-    topic: Topic[M] | Subscription[M], ref: ActorRef[M] | None = None
+    topic: Topic[M] | Subscription[M], ref: ActorRef[M] | None = None, /
 ) -> Program[None]:
     """Unsubscribe an actor from a topic.
 

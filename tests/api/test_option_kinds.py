@@ -11,7 +11,9 @@ import pytest
 from effactor import Actor, ActorRef, ActorSystem, MemoryMailbox, ThreadedMailbox, actors
 from effactor.actors import ActorContext
 from effactor.agents import AgentSystem
+from effactor.interpreters import Simulation
 from effactor.moa import MoASystem
+from effactor.topics import free_subscribe, free_unsubscribe
 
 
 @pytest.mark.parametrize(
@@ -40,5 +42,21 @@ def test_the_receiver_of_an_operation_is_positional_only(owner: object) -> None:
         for name in filter(operation.fullmatch, getattr(owner, "__all__", dir(owner)))
         for parameter in inspect.signature(getattr(owner, name)).parameters.values()
         if parameter.name in {"ref", "target"}
+    }
+    assert set(kinds.values()) == {inspect.Parameter.POSITIONAL_ONLY}, kinds
+
+
+def test_the_ref_of_other_functions_is_positional_only_too() -> None:
+    methods = [
+        method
+        for owner in (ActorSystem, Simulation)
+        for name, method in inspect.getmembers(owner, inspect.isfunction)
+        if not name.startswith("_")
+    ]
+    kinds = {
+        function.__qualname__: parameter.kind
+        for function in (free_subscribe, free_unsubscribe, *methods)
+        for parameter in inspect.signature(function).parameters.values()
+        if parameter.name == "ref"
     }
     assert set(kinds.values()) == {inspect.Parameter.POSITIONAL_ONLY}, kinds
