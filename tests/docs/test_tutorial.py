@@ -37,6 +37,17 @@ def test_the_fixed_workflow_is_drawn_as_the_first_tutorial_says(tmp_path: Path) 
     assert printed.endswith("returns 'bought'\n")
 
 
+@pytest.mark.process
+def test_a_forgotten_yield_from_warns_at_import_as_the_first_tutorial_says(tmp_path: Path) -> None:
+    code = files_of_the_first_tutorial()["theatre.py"]
+    (tmp_path / "theatre.py").write_text(code.replace("yield from free_call", "free_call"), "utf-8")
+    command = [sys.executable, "-X", "utf8", "-c", "import theatre"]
+    printed = subprocess.check_output(
+        command, cwd=tmp_path, encoding="utf-8", stderr=subprocess.STDOUT
+    )
+    assert re.search(r"theatre\.py:\d+: RuntimeWarning: .*yield from", printed)
+
+
 @pytest.mark.parametrize("file", ["seats.py", "purchase.py", "service.py"])
 def test_the_last_version_of_a_file_is_that_of_the_example(file: str) -> None:
     tutorial = "".join((DOCS / f"start/{page}.md").read_text("utf-8") for page in LATER_PAGES)
