@@ -194,6 +194,8 @@ left = catch(NoStock)(on_no_stock)(pay)
 assert_type(left, Program[str, AskFailed | Declined])  # type: ignore[assert-type]
 expected: Program[str, AskFailed | Declined] = catch(NoStock)(on_no_stock)(pay)
 assert_type(catch(Declined)(lambda e: pure(1))(expected), Program[str | int, AskFailed])
+# Through `pipe`, an annotation does not help mypy.
+piped: Program[str, AskFailed | Declined] = pay.pipe(catch(NoStock)(on_no_stock))  # type: ignore[arg-type]
 recovered = pay.lash(lambda e: pure(1) if isinstance(e, NoStock) else fail(e))
 assert_type(recovered, Program[str | int, AskFailed | Declined])
 
