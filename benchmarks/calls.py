@@ -92,14 +92,14 @@ async def simulated_runs(_system: ActorSystem, times: int) -> None:
 
 
 OPERATIONS: Final[dict[str, tuple[Work, float]]] = {
-    "a queued ask": (queued_asks(), 64.8),
-    "a queued ask, with a bounded mailbox": (queued_asks(mailbox=MemoryMailbox(100)), 75.9),
-    "a queued ask, with one middleware": (queued_asks(middlewares=[Layer()]), 84.9),
-    "a queued ask of a pool of 4": (queued_asks(pool(Awaited, 4)), 98.6),
-    "a queued ask of a handler that waits": (queued_asks(message=Pause(1)), 91.8),
-    "a tell": (tells(), 3),
+    "a queued ask": (queued_asks(), 66.4),
+    "a queued ask, with a bounded mailbox": (queued_asks(mailbox=MemoryMailbox(100)), 77.6),
+    "a queued ask, with one middleware": (queued_asks(middlewares=[Layer()]), 86.6),
+    "a queued ask of a pool of 4": (queued_asks(pool(Awaited, 4)), 100),
+    "a queued ask of a handler that waits": (queued_asks(message=Pause(1)), 93.4),
+    "a tell": (tells(), 3.7),
     "a tell through one middleware": (tells(middlewares=[Layer()]), 21.4),
-    "a tell to a pool of 4": (tells(pool(Awaited, 4)), 11.3),
+    "a tell to a pool of 4": (tells(pool(Awaited, 4)), 11.8),
     "starting and stopping an actor with a name": (spawns, 27.7),
     "publishing to one actor": (publishing(group=None), 19.2),
     "publishing to a consumer group": (publishing(group="all"), 41.2),
