@@ -30,7 +30,7 @@ from effactor.actors._envelope import Asking, Envelope, Middleware, SendOptions
 from effactor.actors._mailboxes import Mailbox
 from effactor.actors._message import Message, Query
 from effactor.actors._method_mistakes import warn_of_calls_as_messages
-from effactor.actors._methods import function_of, is_method_message
+from effactor.actors._methods import decorate_overrides, function_of, is_method_message
 from effactor.actors._ref import ActorRef
 from effactor.actors._spawn_options import DEFAULT, Props, SpawnOptions, props
 from effactor.actors._subscribed import SubscriptionLike, TopicLike
@@ -282,6 +282,7 @@ class Actor(Generic[M_contra]):
             cls.__effactor_persistent__ = persistent
         if cls.__effactor_persistent__ is not None:
             _check_persistent(cls)
+        decorate_overrides(cls)
         cls.__effactor_behavior__ = behavior_of(cls)
         add_application(cls.__module__)
         _check_methods(cls)

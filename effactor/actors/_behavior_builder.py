@@ -11,6 +11,7 @@ import types
 import typing
 from typing import TYPE_CHECKING, Any
 
+from effactor._internal.module_names import is_effactor_module
 from effactor._internal.quoting import class_of, quoted
 from effactor.actors._annotations import (
     MessageType,
@@ -51,15 +52,8 @@ _BEHAVIOR = "__effactor_behavior__"
 _HOOKS = ("on_started", "on_stopped", "on_pre_restart", "on_restart", "save_state", "load_state")
 # The names of hooks in Pykka and Faust, and our names for them.
 _FOREIGN_HOOKS = {"on_start": "on_started", "on_stop": "on_stopped"}
-# What effactor itself calls or reads on an actor, and so no `@actormethod` may replace.
-_NO_ACTOR_METHODS = (
-    *_HOOKS,
-    "on_receive",
-    "subscriptions",
-    "supervisor_strategy",
-    "stop_policy",
-    "context",
-)
+# The methods of `Actor` that only users call, and that an `@actormethod` may therefore hide.
+_CONVENIENCES = frozenset({"start", "ask", "tell", "spawn", "stop_self"})
 
 
 def behavior_of(cls: type[Any]) -> Behavior:
@@ -124,19 +118,10 @@ def _rules_of_actor_methods(base: type[Any], cls: type[Any]) -> Rules:
     """Return the rules for the `@actormethod`s that *base* defines, with the overrides of *cls*."""
     rules: Rules = {}
     for name, member in vars(base).items():
-        is_wrapper = type(member) in {types.FunctionType, staticmethod, classmethod}
-        wrapped = getattr(member, "__wrapped__", None) if is_wrapper else None
-        if type(wrapped) is ActorMethod:
-            raise misplaced_decorator_error(wrapped.message_class)
+        _refuse_outer_decorator(member)
         if type(member) is not ActorMethod:
             continue
-        if handler_mark_of(member) is not None:
-            raise misplaced_decorator_error(member.message_class)
-        if name in _NO_ACTOR_METHODS:
-            raise TypeError(
-                f"@actormethod: {base.__qualname__}.{name} is a hook, which effactor calls itself; "
-                "leave out @actormethod, or give the method another name"
-            )
+        _check_name(cls, name, member.message_class)
         method = function_of(inspect.getattr_static(cls, name))
         if method is not None:  # as with `@handler`, a subclass removes it with `name = None`
             _check_override(cls, name, method, member.message_class)
@@ -144,6 +129,32 @@ def _rules_of_actor_methods(base: type[Any], cls: type[Any]) -> Rules:
                 Rule.of(handler_for(member.message_class, method), None),
             )
     return rules
+
+
+def _refuse_outer_decorator(member: Any) -> None:
+    """Raise `TypeError` if a class's *member* is an `@actormethod` below another decorator."""
+    is_wrapper = type(member) in {types.FunctionType, staticmethod, classmethod}
+    inner = getattr(member, "__wrapped__", None) if is_wrapper else member
+    if type(inner) is ActorMethod and (is_wrapper or handler_mark_of(member) is not None):
+        raise misplaced_decorator_error(inner.message_class)
+
+
+def _check_name(cls: type[Any], name: str, message_class: type[Any]) -> None:
+    """Check the name under which an actor has an `@actormethod`."""
+    where = f"@actormethod: {cls.__qualname__}.{name}"
+    # Pickles, stored messages, overrides and `become` all find the method by its function's name.
+    if name != message_class.__name__:
+        raise TypeError(
+            f"{where} is a function with another name, {message_class.__name__}; define it with "
+            "def in the class, without an alias or two leading underscores, and use "
+            "functools.wraps in its decorators"
+        )
+    for base in cls.__mro__:
+        if is_effactor_module(base.__module__) and name in vars(base).keys() - _CONVENIENCES:
+            raise TypeError(
+                f"{where} is a hook or a setting of {base.__name__}, which effactor uses itself; "
+                "leave out @actormethod, or give the method another name"
+            )
 
 
 def _check_override(cls: type[Any], name: str, method: object, message_class: type[Any]) -> None:
@@ -427,13 +438,12 @@ def behavior_for_become(
     class.
     """
     sources = tuple(function_behind(handler) for handler in handlers)
-    # On its class, an `@actormethod` is a message class, which knows the function.
-    members = [getattr(type(actor), getattr(source, "__name__", ""), None) for source in sources]
     is_shared = all(
         isinstance(handler, types.MethodType)
         and handler.__self__ is actor
-        and getattr(member, "__effactor_method__", member) is source
-        for handler, source, member in zip(handlers, sources, members, strict=True)
+        and hasattr(class_of(actor), source.__name__)
+        and getattr(getattr(actor, source.__name__), "__func__", None) is source
+        for handler, source in zip(handlers, sources, strict=True)
     )
     if is_shared and sources in own.become_cache:
         return own.become_cache[sources]
@@ -445,9 +455,7 @@ def behavior_for_become(
         streams = inspect.isasyncgenfunction(source)
         rules = unguarded if when is None else guarded
         for message_type, priority in handled_types(handler):
-            is_of_method = hasattr(message_type, "__effactor_method__")
-            receive = _taking(message_type, handler) if is_of_method else handler
-            rule = Rule(_with_self(receive, actor), when, streams)
+            rule = Rule(_with_self(_taking(message_type, handler), actor), when, streams)
             rules[message_type] = (*rules.get(message_type, ()), rule)
             if priority is not None:
                 priorities[message_type] = priority

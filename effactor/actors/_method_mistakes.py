@@ -37,16 +37,16 @@ def warn_of_calls_as_messages(definition: object, owner: type[object]) -> None:
         return
     self_name = source.tree.args.args[0].arg
     for send, call, method in _own_calls_in_sends(source.tree, self_name):
-        for message_class in message_classes(owner, method)[:1]:
-            if send in _TIMERS or _returns_no_message(message_class):
-                warnings.warn_explicit(
-                    f"{source.tree.name} passes {self_name}.{method}(...) to {send}, which runs "
-                    "the method at once and sends its result; to send the message, write "
-                    f"{name_of_message(message_class)}(...)",
-                    RuntimeWarning,
-                    source.file,
-                    source.line_of(call),
-                )
+        classes = message_classes(owner, method)
+        if classes and (send in _TIMERS or _returns_no_message(classes[0])):
+            warnings.warn_explicit(
+                f"{source.tree.name} passes {self_name}.{method}(...) to {send}, which runs "
+                "the method at once and sends its result; to send the message, write "
+                f"{name_of_message(classes[0])}(...)",
+                RuntimeWarning,
+                source.file,
+                source.line_of(call),
+            )
 
 
 def _own_calls_in_sends(tree: ast.AST, self_name: str) -> Iterator[tuple[str, ast.expr, str]]:

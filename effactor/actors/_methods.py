@@ -43,9 +43,9 @@ from typing_extensions import ParamSpec, TypeVar
 
 from effactor._internal.quoting import quoted
 from effactor._internal.typevars import E1, E2, E3, E, R
-from effactor.actors._annotations import annotated_reply, signature
+from effactor.actors._annotations import annotated_reply, evaluate, signature
 from effactor.actors._handler import handler_mark_of
-from effactor.actors._message import Message
+from effactor.actors._message import Message, declaration_of
 from effactor.programs._program import Program
 from effactor.programs._type_hints import union
 
@@ -55,6 +55,8 @@ S_contra = TypeVar("S_contra", contravariant=True)
 Returned_co = TypeVar("Returned_co", covariant=True)
 
 _ABSENT: Final[Any] = object()
+# What an annotation raises if it names a later class, or a module that only type checkers import.
+_NOT_DEFINED_YET: Final = (NameError, AttributeError)
 
 
 class MessageTo(Generic[S_contra]):
@@ -71,11 +73,14 @@ class MessageTo(Generic[S_contra]):
 class MethodMessage(MessageTo[S_contra], Message[R, E]):
     """The base class of the messages that `@actormethod` derives."""
 
-    # The decorated function. `actormethod` sets it. `become` reads it, and so do error messages,
-    # to recognize such a message.
+    # The decorated function, and the class that defines it. `ActorMethod` sets them. The checks for
+    # mistakes read the function, and annotations may use the names of the class.
     __effactor_method__: ClassVar[Callable[..., Any]]
+    __effactor_owner__: ClassVar[type[object]] = object
     # The type of the reply, once `__effactor_reply__` has been able to evaluate it.
     __effactor_evaluated_reply__: ClassVar[Any] = _ABSENT
+    # `abc` reads this of the descriptor in the defining class, and of this class in subclasses.
+    __isabstractmethod__: ClassVar[bool] = False
 
     def __new__(cls, /, *args: object, **_kwargs: object) -> Self:
         if args and hasattr(type(args[0]), "__effactor_root__"):
@@ -93,8 +98,9 @@ class MethodMessage(MessageTo[S_contra], Message[R, E]):
         own. Until then, the type is `Any`.
         """
         if cls.__effactor_evaluated_reply__ is _ABSENT:
-            with suppress(NameError):
-                cls.__effactor_evaluated_reply__ = annotated_reply(object, cls.__effactor_method__)
+            with suppress(*_NOT_DEFINED_YET):
+                function = cls.__effactor_method__
+                cls.__effactor_evaluated_reply__ = annotated_reply(cls.__effactor_owner__, function)
         reply = cls.__effactor_evaluated_reply__
         return Any if reply is _ABSENT else reply
 
@@ -121,6 +127,28 @@ class ActorMethod(Generic[P, Returned_co, R, E]):
     def __init__(self, function: Callable[..., Any], message_class: type[Any]) -> None:
         self.__func__: Callable[..., Any] = function  # named as in `staticmethod`
         self.message_class: type[Any] = message_class
+        self.__isabstractmethod__ = getattr(function, "__isabstractmethod__", False)
+
+    def __set_name__(self, owner: type[object], _name: str) -> None:
+        """Evaluate the annotations that name a local class, or a class inside of the actor's.
+
+        Codecs look such names up in the module, where they would not find them.
+        """
+        cls = self.message_class
+        cls.__effactor_owner__ = owner
+        cls.__effactor_reply__()
+        for field in dataclasses.fields(cls):
+            with suppress(*_NOT_DEFINED_YET):
+                field.type = evaluate(owner, self.__func__, field.type)
+                cls.__annotations__[field.name] = field.type
+
+    @property
+    def __isabstractmethod__(self) -> bool:
+        return bool(self.message_class.__isabstractmethod__)
+
+    @__isabstractmethod__.setter
+    def __isabstractmethod__(self, is_abstract: bool) -> None:
+        self.message_class.__isabstractmethod__ = is_abstract
 
     @overload
     def __get__(self, actor: None, owner: type[S], /) -> Callable[P, MethodMessage[S, R, E]]: ...
@@ -277,9 +305,26 @@ def _message_class(function: Callable[..., Any], failures: tuple[Any, ...]) -> A
         function.__name__, (base,), None, lambda body: body.update(namespace)
     )
     dataclasses.dataclass(cls, frozen=True)
-    # Evaluate the reply's type now if we can, because it may name a local variable.
-    cls.__effactor_reply__()
     return cls
+
+
+def decorate_overrides(cls: type[object]) -> None:
+    """Give `@actormethod` to each method of *cls* that overrides one without the decorator.
+
+    Otherwise `Subclass.add(5)` would run the method, with 5 as its `self`.
+    """
+    for name, member in list(vars(cls).items()):
+        if not inspect.isfunction(member) or member.__name__ != name:
+            continue
+        inherited = message_classes(cls, name)
+        if not inherited:
+            continue
+        # An override such as `def add(self, *args)` has no message of its own, but it can still
+        # handle the inherited one.
+        with suppress(TypeError):
+            method = actormethod(raises=declaration_of(inherited[0]).failures)(member)
+            setattr(cls, name, method)
+            method.__set_name__(cls, name)
 
 
 def function_of(member: Any) -> Any:
@@ -293,13 +338,10 @@ def message_classes(cls: type[object], name: str) -> list[type[Any]]:
     return [member.message_class for member in members if type(member) is ActorMethod]
 
 
-_CALLER: Final = """
-def call(actor, message):
-    return function(actor{arguments})
-
-async def wait(actor, message):
-    return await function(actor{arguments})
-"""
+_PLAIN_CALLER: Final = "def call(actor, message): return function(actor{arguments})"
+_ASYNC_CALLER: Final = "async def call(actor, message): return await function(actor{arguments})"
+# The name is inside of effactor, so that reports do not take the generated frame for the user's.
+_GENERATED_FILE: Final = f"{__file__}:generated"
 
 
 def handler_for(message_class: type[Any], function: Callable[..., Any]) -> Callable[..., Any]:
@@ -313,20 +355,14 @@ def handler_for(message_class: type[Any], function: Callable[..., Any]) -> Calla
     fields = dataclasses.fields(message_class)
     positional = [field.name for field in fields if not field.kw_only]
     keywords = [field.name for field in fields if field.kw_only]
-    try:
-        signature(function).bind(None, *positional, **dict.fromkeys(keywords))
-    except TypeError as error:
-        raise TypeError(
-            f"@actormethod: {function.__qualname__} overrides {name_of_message(message_class)}, "
-            f"but cannot take that message's arguments ({error}); keep the parameters, and give "
-            "each new one a default"
-        ) from None
+    _check_parameters(function, message_class, positional, keywords)
     arguments = "".join(f", message.{name}" for name in positional)
     arguments += "".join(f", {name}=message.{name}" for name in keywords)
-    # We generate the call, as `dataclasses` does. A loop over the fields would make each ask a
-    # third slower. The file name is ours, so that reports do not take the frame for the user's.
+    # We generate the call, as `dataclasses` does, because a loop over the fields would slow down
+    # each ask.
+    caller = _ASYNC_CALLER if inspect.iscoroutinefunction(function) else _PLAIN_CALLER
     generated: dict[str, Any] = {"function": function}
-    exec(compile(_CALLER.format(arguments=arguments), _GENERATED_FILE, "exec"), generated)  # noqa: S102
+    exec(compile(caller.format(arguments=arguments), _GENERATED_FILE, "exec"), generated)  # noqa: S102
     call = generated["call"]
 
     async def stream(actor: object, message: object) -> AsyncIterator[object]:
@@ -334,9 +370,25 @@ def handler_for(message_class: type[Any], function: Callable[..., Any]) -> Calla
             async for item in items:
                 yield item
 
-    if inspect.isasyncgenfunction(function):
-        return wraps(function)(stream)
-    return wraps(function)(generated["wait"] if inspect.iscoroutinefunction(function) else call)
+    return wraps(function)(stream if inspect.isasyncgenfunction(function) else call)
 
 
-_GENERATED_FILE: Final = f"{__file__}:generated"
+def _check_parameters(
+    function: Callable[..., Any],
+    message_class: type[Any],
+    positional: list[str],
+    keywords: list[str],
+) -> None:
+    """Check that each field of the message reaches the right parameter of *function*."""
+    refusal = (
+        f"@actormethod: {function.__qualname__} also handles {name_of_message(message_class)}, "
+        "but cannot take that message's arguments ({why}); keep the parameters in their order, and "
+        "give each new one a default"
+    )
+    try:
+        bound = signature(function).bind(None, *positional, **{name: name for name in keywords})
+    except TypeError as error:
+        raise TypeError(refusal.format(why=error)) from None
+    for parameter, field in bound.arguments.items():
+        if parameter in positional and parameter != field:
+            raise TypeError(refusal.format(why=f"{parameter} would get the value of {field}"))

@@ -27,6 +27,7 @@ from typing_extensions import TypeVar, Unpack, override
 from effactor._internal import defaults
 from effactor._internal.arguments import Duration, checked_timeout, count
 from effactor._internal.lazy import lazy_module
+from effactor._internal.module_names import is_effactor_module
 from effactor._internal.quoting import quoted
 from effactor._internal.typevars import E, In, Out, R, T, T_co
 from effactor.actors._addresses import remote_address
@@ -177,11 +178,7 @@ class ActorRef(Generic[M_contra]):
             """Raise `AttributeError`, with advice for those who call the actor's method here."""
             text = f"'ActorRef' object has no attribute {name!r}"
             if not name.startswith("_"):
-                # Only the ref of a single, local actor knows the actor's class.
-                actor = getattr(self._binding, "actor", None)
-                known = message_classes(type(actor), name)
-                message = name_of_message(known[0]) if known else f"YourActor.{name}"
-                text += f"; send an @actormethod as a message: await ref.ask({message}(...))"
+                text += _advice_on_method(getattr(self._binding, "actor", None), name)
             raise AttributeError(text, name=name, obj=self)
 
     @property
@@ -459,6 +456,17 @@ class ActorRef(Generic[M_contra]):
     @override
     def __reduce__(self) -> tuple[Any, ...]:
         return _restore, (self.path, self.incarnation)
+
+
+def _advice_on_method(actor: object, name: str) -> str:
+    """Say how to send *name* as a message, unless we know that *actor* has no such method."""
+    known = message_classes(type(actor), name)
+    if known:
+        return f"; send it as a message: await ref.ask({name_of_message(known[0])}(...))"
+    # The ref of a pool, of a virtual actor or of a remote one does not know the user's class.
+    if actor is None or is_effactor_module(type(actor).__module__):
+        return f"; if it is an @actormethod, write await ref.ask(YourActor.{name}(...))"
+    return ""
 
 
 def _is_local(path: str) -> bool:

@@ -8,8 +8,10 @@ import functools
 import inspect
 import pickle
 import sys
+import threading
+from abc import ABC, abstractmethod
 from collections.abc import AsyncIterator
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, get_type_hints
 
 import pytest
 
@@ -88,6 +90,9 @@ class Till(Actor[MessageTo["Till"]]):
         raise error
 
     @actormethod
+    def move(self, source: str, to: str) -> None: ...
+
+    @actormethod
     def pay_later(self, cents: int) -> None:
         self.context.schedule_once(1, Till.pay(cents))
 
@@ -155,6 +160,23 @@ def test_the_return_annotation_is_the_type_of_the_reply(message: Any, reply: obj
     assert reply_type_of(message) == reply
 
 
+def test_an_annotation_may_name_a_class_inside_of_the_actor() -> None:
+    class Cart(Actor[Any]):
+        class Line:
+            pass
+
+        @actormethod
+        def put(self, line: Line, hint: asyncio.OnlyForTypeCheckers) -> Line:  # type: ignore[name-defined]
+            return line
+
+        @actormethod
+        def remove(self, line: Line) -> None: ...
+
+    put: Any = Cart.put
+    assert reply_type_of(put) is Cart.Line
+    assert get_type_hints(Cart.remove)["line"] is Cart.Line
+
+
 # ---------------------------------------------------------------- where it works
 
 KINDS: dict[str, Callable[[ActorSystem], Any]] = {
@@ -180,10 +202,22 @@ async def test_an_async_generator_streams(system: ActorSystem) -> None:
     assert [coin async for coin in till.ask_stream(Till.coins(3))] == [0, 1, 2]
 
 
-async def test_a_def_method_runs_in_the_thread_of_a_dispatcher() -> None:
+async def test_only_a_def_method_runs_in_the_thread_of_a_dispatcher() -> None:
+    class Where(Actor[Any]):
+        @actormethod
+        def plain(self) -> int:
+            return threading.get_ident()
+
+        @actormethod
+        async def awaiting(self) -> int:
+            return threading.get_ident()
+
     async with ActorSystem() as system:
-        till = await system.spawn(Till, dispatcher="thread")
-        assert await till.ask(Till.pay()) == 100
+        ref = await system.spawn(Where, dispatcher="thread")
+        assert await ref.ask(Where.plain()) != threading.get_ident()
+        assert await ref.ask(Where.awaiting()) == threading.get_ident()
+    behavior = Where.__effactor_behavior__
+    assert list(behavior.coroutine) == [Where.awaiting]  # so it does not even visit the thread
 
 
 @pytest.mark.parametrize("error", [Empty, Locked])
@@ -223,6 +257,70 @@ async def test_an_override_handles_the_message_of_its_base(
     assert await till.ask(Till.pay(5)) == reply
 
 
+async def test_an_undecorated_override_has_a_message_with_the_same_failures(
+    system: ActorSystem,
+) -> None:
+    class LockedTill(Till):
+        def fail(self, error: type[Exception] = Locked) -> None:  # type: ignore[override]
+            raise error
+
+    till: ActorRef[Any] = await system.spawn(LockedTill)
+    await till.ask(Till.pay(5))
+    fail: Any = LockedTill.fail
+    with pytest.raises(Locked):
+        await till.ask(fail())
+    assert await till.ask(Till.pay(0)) == 5
+
+
+async def test_an_override_may_pass_on_all_its_arguments(system: ActorSystem) -> None:
+    class Doubling(Till):
+        def pay(self, *args: Any, **kwargs: Any) -> int:  # type: ignore[override]
+            return 2 * super().pay(*args, **kwargs)
+
+    till = await system.spawn(Doubling)
+    assert await till.ask(Till.pay(5, times=2)) == 20
+
+
+def test_a_subclass_may_remove_a_method_or_replace_a_handler() -> None:
+    class Base(Actor[Any]):
+        @handler
+        def take(self, message: int) -> None: ...
+
+        @actormethod
+        def close(self) -> None: ...
+
+    class Derived(Base):
+        close = None  # type: ignore[assignment]
+
+        @actormethod
+        def take(self, count: int) -> None: ...  # type: ignore[override]
+
+    assert Derived.__effactor_behavior__.handled == (Derived.take,)
+
+
+def test_an_abstract_method_keeps_its_class_abstract_until_it_is_overridden() -> None:
+    class Base(Actor[Any], ABC):
+        @actormethod
+        @abstractmethod
+        def inner(self) -> None: ...
+
+        @abstractmethod
+        @actormethod
+        def outer(self) -> None: ...
+
+    class Unfinished(Base):
+        pass
+
+    class Finished(Unfinished):
+        def inner(self) -> None: ...
+
+        @actormethod
+        def outer(self) -> None: ...
+
+    assert Unfinished.__abstractmethods__ == {"inner", "outer"}
+    assert not Finished.__abstractmethods__
+
+
 async def test_become_keeps_only_the_given_methods(system: ActorSystem) -> None:
     till: ActorRef[Any] = await system.spawn(TippingTill)
     await till.ask(Till.only_take_payments())
@@ -242,6 +340,16 @@ def increase() -> Do[None, Any]:
 
 def test_a_dry_run_answers_it_by_its_class() -> None:
     assert "tell /till Till.set_to(cents=8)" in str(dry_run(increase(), answers={Till.pay: 7}))
+
+
+def test_a_dry_run_names_it_in_its_advice() -> None:
+    class Oracle(Actor[Any]):
+        @actormethod
+        def guess(self):  # type: ignore[no-untyped-def]  # noqa: ANN202
+            return 1
+
+    with pytest.raises(MissingAnswer, match=r"answers=\{Oracle\.guess: "):
+        dry_run(free_ask(ActorRef.at("/oracle"), Oracle.guess()))
 
 
 @pytest.mark.search
@@ -309,6 +417,10 @@ REFUSED = {
     "class A(Actor[int]):\n @actormethod\n def f(self): ...": r'int \| MessageTo\["A"\]',
     "class A(Actor[MessageTo['A']]):\n def f(self): ...": "put @actormethod above",
     "class A(Till):\n def set_to(self, cents, why): ...": "cannot take that message's arguments",
+    "class A(Actor):\n @actormethod\n def keep_children(self): ...": "or a setting of Actor",
+    "class A(Actor):\n @actormethod\n def f(self): ...\n g = f": "with another name, f",
+    "class A(Actor):\n @actormethod\n def __f(self): ...": "with another name, __f",
+    "class A(Till):\n def move(self, to, source): ...": "to would get the value of source",
     "class A(Till):\n def set_to(self, cents): yield": "put @program above it",
     "class A(Till):\n set_to = 5": "must be an ordinary method",
     "actormethod(Empty)": r"write @actormethod\(raises=Empty\)",
@@ -328,6 +440,8 @@ async def test_a_ref_says_how_to_send_a_method() -> None:
         till: Any = await system.spawn(Till)
         with pytest.raises(AttributeError, match=r"await ref\.ask\(Till\.pay\(\.\.\.\)\)"):
             till.pay(5)
+        with pytest.raises(AttributeError, match=r"has no attribute 'aks'$"):
+            till.aks(5)
 
 
 async def test_unhandled_names_the_call_that_was_meant_as_a_message(system: ActorSystem) -> None:
@@ -350,6 +464,10 @@ def test_a_call_in_place_of_a_message_warns_when_the_class_is_defined() -> None:
             def report(self) -> str:
                 return "fine"
 
+            @actormethod
+            async def measure(self) -> str:
+                return "fine"
+
             first_line = sys._getframe().f_lineno
 
             async def on_started(self) -> None:
@@ -357,8 +475,9 @@ def test_a_call_in_place_of_a_message_warns_when_the_class_is_defined() -> None:
                 await self.context.self_ref.tell(self.reset())
                 await self.context.self_ref.tell(self.report())  # its result may be a message
                 self.context.schedule_once(self.silence(), Device.silence())
+                await self.context.self_ref.ask(self.measure())
 
-    assert [each.lineno - Device.first_line for each in warned] == [3, 4]
+    assert [each.lineno - Device.first_line for each in warned] == [3, 4, 7]
     assert "write Device.silence(...)" in str(warned[0].message)
 
 

@@ -31,6 +31,7 @@ from effactor._internal.module_names import (
     public_package,
 )
 from effactor._internal.quoting import class_of, quoted
+from effactor.actors._actor import Actor
 from effactor.actors._methods import message_classes
 from effactor_interpreters.storage.django_databases import has_django_app
 from effactor_interpreters.storage.values.refusal import MissingClass
@@ -212,10 +213,12 @@ def _entry_of_renames(former: str) -> str:
     if not outer:
         return f"{{{former!r}: NewClass}}"
     # The name may be that of an `@actormethod`. Then either the method or its actor was renamed.
-    actor = f"{module}:{outer}"
-    if _loaded_class(actor) is None:
-        return f"{{{actor!r}: NewClass}}"
-    return f"{{{former!r}: {outer}.new_name}}"
+    name_of_outer = f"{module}:{outer}"
+    outer_class = _loaded_class(name_of_outer)
+    if outer_class is None:
+        return f"{{{name_of_outer!r}: NewClass}}"
+    new = f"{outer}.new_name" if issubclass(outer_class, Actor) else "NewClass"
+    return f"{{{former!r}: {new}}}"
 
 
 def _loaded_class(name: str) -> Any:
