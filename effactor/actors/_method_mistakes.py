@@ -21,7 +21,7 @@ from effactor.actors._methods import message_classes, name_of_message
 from effactor.programs._forgotten import source_of
 from effactor.programs._structure import is_program_function
 
-_TIMERS: Final = frozenset({"schedule_once", "schedule_repeatedly"})
+_TIMERS: Final = frozenset({"schedule_once", "every"})
 _SENDS: Final = frozenset(
     {
         *("ask", "ask_nowait", "ask_stream", "ask_threadsafe", "free_ask", "free_ask_stream"),
@@ -53,6 +53,8 @@ def _own_calls_in_sends(tree: ast.AST, self_name: str) -> Iterator[tuple[str, as
     """For each `send(..., self.method(...))`, yield the send's name, the call and the method."""
     for node in ast.walk(tree):
         match node:
+            case ast.Call(ast.Name("every")):
+                pass  # unlike `context.every`, the function takes a program, such as `self.poll()`
             case ast.Call(ast.Attribute(_, send) | ast.Name(send), arguments, keywords) if (
                 send in _TIMERS or send in _SENDS
             ):

@@ -37,6 +37,7 @@ from effactor import (
 )
 from effactor.actors._message import reply_type_of
 from effactor.interpreters import dry_run, simulate
+from effactor.programs import every
 from effactor.testing import explore_races
 from effactor_interpreters.storage.values.class_names import ClassNames
 from effactor_interpreters.storage.values.refusal import MissingClass
@@ -476,8 +477,12 @@ def test_a_call_in_place_of_a_message_warns_when_the_class_is_defined() -> None:
                 await self.context.self_ref.tell(self.report())  # its result may be a message
                 self.context.schedule_once(self.silence(), Device.silence())
                 await self.context.self_ref.ask(self.measure())
+                self.context.every(30, self.report())
 
-    assert [each.lineno - Device.first_line for each in warned] == [3, 4, 7]
+            def poll(self) -> Any:
+                return every(30, self.report())  # the function takes a program, and no message
+
+    assert sorted(each.lineno - Device.first_line for each in warned) == [3, 4, 7, 8]
     assert "write Device.silence(...)" in str(warned[0].message)
 
 
