@@ -16,7 +16,7 @@ from fastapi.staticfiles import StaticFiles
 
 from effactor import ActorSystem, AskFailed, virtual
 from effactor.errors import StoreFailed
-from lots import Auction, Bid, Look, Refused, changes_of, open_auctions, place_bid
+from lots import Auction, Bid, Refused, changes_of, open_auctions, place_bid
 
 LotName = Annotated[str, fastapi.Path(pattern="^[a-z0-9-]{1,40}$")]
 
@@ -75,7 +75,7 @@ async def get_events(lot: LotName) -> AsyncIterator[ServerSentEvent]:
     with suppress(AskFailed, StoreFailed):
         # Subscribe before reading the lot, so that no change falls between the two.
         async with system.messages(changes_of(lot)) as changes:
-            shown = await system.ask(virtual(Auction, lot), Look())
+            shown = await system.ask(virtual(Auction, lot), Auction.look())
             yield ServerSentEvent(data=shown)
             async for changed in changes:
                 if changed.revision > shown.revision:

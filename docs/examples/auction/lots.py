@@ -12,11 +12,11 @@ from effactor import (
     ActorSystem,
     AskFailed,
     Do,
-    Message,
+    MessageTo,
     SendOptions,
     VirtualActorRegistry,
+    actormethod,
     free_ask,
-    handler,
     program,
     recurs,
     virtual,
@@ -32,7 +32,7 @@ class Refused(Exception):
 
 
 @dataclass(frozen=True)
-class Bid(Message[None, Refused]):
+class Bid:
     bidder: str
     euros: int
 
@@ -45,26 +45,6 @@ class Lot:
     revision: int = 0  # lets a viewer skip a change that it has already seen
 
 
-@dataclass(frozen=True)
-class Open(Message[None, Refused]):
-    duration: timedelta
-
-
-@dataclass(frozen=True)
-class Look(Message[Lot]):
-    pass
-
-
-@dataclass(frozen=True)
-class Close(Message[None]):
-    pass
-
-
-@dataclass(frozen=True)
-class Collect(Message[None]):
-    pass
-
-
 Charge = Callable[[Bid, str], Awaitable[None]]  # takes the winning bid and an idempotency key
 
 
@@ -72,41 +52,41 @@ def changes_of(lot: str) -> Topic[Lot]:
     return topic(f"lots.{lot}", Lot)
 
 
-class Auction(Actor[Open | Bid | Look | Close | Collect], persistent="auction"):
+class Auction(Actor[MessageTo["Auction"]], persistent="auction"):
     def __init__(self, charge: Charge) -> None:
         self.charge = charge
         self.lot = Lot()
 
-    @handler
-    async def open(self, message: Open) -> None:
+    @actormethod(raises=Refused)
+    async def open(self, duration: timedelta) -> None:
         if self.lot.status != "new":
             raise Refused("This lot has been opened before.")
-        self.stay_open_for(message.duration)
+        self.stay_open_for(duration)
         await self.announce(replace(self.lot, status="open"))
 
-    @handler
-    async def bid(self, message: Bid) -> None:
+    @actormethod(raises=Refused)
+    async def bid(self, bid: Bid) -> None:
         if self.lot.status != "open":
             raise Refused("This lot is not open.")
-        if self.lot.bids and message.euros <= self.lot.bids[0].euros:
+        if self.lot.bids and bid.euros <= self.lot.bids[0].euros:
             raise Refused(f"Bid more than €{self.lot.bids[0].euros}.")
         self.stay_open_for(LAST_CALL)
-        await self.announce(replace(self.lot, bids=(message, *self.lot.bids)[:KEPT_BIDS]))
+        await self.announce(replace(self.lot, bids=(bid, *self.lot.bids)[:KEPT_BIDS]))
 
-    @handler
-    def look(self, message: Look) -> Lot:
+    @actormethod
+    def look(self) -> Lot:
         return self.lot
 
-    @handler
-    async def close(self, message: Close) -> None:
+    @actormethod
+    async def close(self) -> None:
         # Save the winner first, and charge in the next handler. If this handler charged and its
         # worker died, the lot would still be open, and somebody else could win.
         await self.announce(replace(self.lot, status="closed"))
         if self.lot.bids:
-            self.context.schedule_once(0, Collect())
+            self.context.schedule_once(0, Auction.collect())
 
-    @handler
-    async def collect(self, message: Collect) -> None:
+    @actormethod
+    async def collect(self) -> None:
         # If this worker dies now, another worker gets the message again, with the same id.
         await self.charge(self.lot.bids[0], self.context.message.id)
         await self.announce(replace(self.lot, status="paid"))
@@ -115,7 +95,8 @@ class Auction(Actor[Open | Bid | Look | Close | Collect], persistent="auction"):
         closes_at = datetime.now(UTC) + duration
         if self.lot.closes_at is None or closes_at > self.lot.closes_at:
             self.lot = replace(self.lot, closes_at=closes_at)
-            self.context.schedule_once(duration, Close(), name="close")  # replaces the old timer
+            # The new timer replaces the old timer of the same name.
+            self.context.schedule_once(duration, Auction.close(), name="close")
 
     async def announce(self, lot: Lot) -> None:
         """Change the state. The viewers hear of the change once it is saved."""
@@ -132,7 +113,7 @@ class Auction(Actor[Open | Bid | Look | Close | Collect], persistent="auction"):
 @program
 def place_bid(lot: str, bid: Bid, bid_id: str) -> Do[None, AskFailed | Refused]:
     """Bid, and try again if no answer comes. Because of its id, the bid counts once."""
-    ask = free_ask(virtual(Auction, lot), bid, options=SendOptions(id=bid_id))
+    ask = free_ask(virtual(Auction, lot), Auction.bid(bid), options=SendOptions(id=bid_id))
     yield from ask.retry(recurs(2).while_(lambda error: isinstance(error, AskFailed)))
 
 

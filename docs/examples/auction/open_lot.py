@@ -6,13 +6,14 @@ from datetime import timedelta
 
 from auction_service import open_system
 from effactor import free_ask, virtual
-from lots import Auction, Open
+from lots import Auction
 
 
 async def main(lot: str, seconds: float) -> None:
     # This script is one more replica: it may be the process that closes another lot.
     async with open_system() as system:
-        await system.run_free(free_ask(virtual(Auction, lot), Open(timedelta(seconds=seconds))))
+        message = Auction.open(timedelta(seconds=seconds))
+        await system.run_free(free_ask(virtual(Auction, lot), message))
 
 
 if __name__ == "__main__":

@@ -10,7 +10,7 @@ import pytest
 
 from effactor import ActorSystem, virtual
 from effactor.interpreters import Simulation, explore, simulate
-from lots import Auction, Bid, Look, Open, Refused, changes_of, open_auctions, place_bid
+from lots import Auction, Bid, Refused, changes_of, open_auctions, place_bid
 
 URL = "postgresql://db.example.com/auctions"  # the simulator keeps this database in memory
 VASE = virtual(Auction, "vase")
@@ -38,7 +38,7 @@ async def three_workers(provider: Provider) -> AsyncGenerator[list[ActorSystem]]
             await stack.enter_async_context(open_auctions(URL, partial(provider.charge, number)))
             for number in range(3)
         ]
-        await workers[0].ask(VASE, Open(timedelta(seconds=20)))
+        await workers[0].ask(VASE, Auction.open(timedelta(seconds=20)))
         yield workers
 
 
@@ -71,7 +71,7 @@ def test_a_kill_during_the_charge_repeats_the_call_with_the_same_key() -> None:
             with pytest.raises(Refused):
                 await workers[0].run_free(place_bid("vase", Bid("Ada", 500), "too late"))
             await asyncio.sleep(20)
-            assert (await workers[0].ask(VASE, Look())).status == "paid"
+            assert (await workers[0].ask(VASE, Auction.look())).status == "paid"
         assert list(provider.charges.values()) == [Bid("Bob", 120)]
         assert len(provider.keys) == 2
 
@@ -87,9 +87,9 @@ def test_a_late_bid_postpones_the_end_and_reaches_a_viewer_on_another_worker() -
                 await second.run_free(place_bid("vase", Bid("Ada", 100), "late"))
                 assert (await anext(aiter(changes))).bids == (Bid("Ada", 100),)
             await asyncio.sleep(8)
-            assert (await first.ask(VASE, Look())).status == "open"
+            assert (await first.ask(VASE, Auction.look())).status == "open"
             await asyncio.sleep(8)
-            assert (await first.ask(VASE, Look())).status == "paid"
+            assert (await first.ask(VASE, Auction.look())).status == "paid"
 
     run = simulate(scenario)
     assert run.ok, run
