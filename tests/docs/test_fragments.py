@@ -29,9 +29,9 @@ from effactor import (
     ActorRef,
     ActorSystem,
     AfterIdle,
-    Message,
     StopPolicy,
     Timeout,
+    actormethod,
     flow,
     free_ask,
     free_call,
@@ -242,16 +242,17 @@ def test_only_a_plain_handler_moves_to_the_thread(code: str, expected: bool) -> 
     assert asyncio.run(main()) == expected
 
 
-@pair("actors/supervision.md", "class Pay", wrong=[1, 1], right=[1, 2])
+@pair("actors/supervision.md", "@actormethod", wrong=[1, 1], right=[1, 2])
 def test_an_undeclared_exception_restarts_the_actor(code: str, expected: list[int]) -> None:
     class Declined(Exception): ...
 
-    pay = define(code, Message=Message, Declined=Declined)["Pay"]
+    decorator = evaluate(code.removeprefix("@"), actormethod=actormethod, Declined=Declined)
 
-    class Cashier(Actor[pay]):
+    class Cashier(Actor):
         attempts = 0
 
-        def on_receive(self, message: object) -> str:
+        @decorator
+        def charge(self) -> str:
             self.attempts += 1
             log.append(self.attempts)
             raise Declined
@@ -260,7 +261,7 @@ def test_an_undeclared_exception_restarts_the_actor(code: str, expected: list[in
         async with ActorSystem() as system:
             cashier = await system.spawn(Cashier)
             for _ in range(2):
-                await outcome(cashier.ask(pay()))
+                await outcome(cashier.ask(Cashier.charge()))
 
     asyncio.run(main())
     assert log == expected
@@ -291,11 +292,11 @@ def test_only_a_virtual_ref_outlives_an_idle_stop(code: str, expected: str) -> N
 def test_an_ask_pays_although_the_debit_is_not_saved(code: str, expected: int) -> None:
     class Wallet(Actor[int | str], persistent="wallet"):
         balance = 0
+        deposit = int  # the outbox cannot store the `@actormethod` of a local class
 
         async def on_receive(self, message: int | str) -> int:
             if isinstance(message, str):
-                names = {"virtual": virtual, "Wallet": Wallet, "Deposit": int}
-                await evaluate(code, to=message, cents=10, **names)
+                await evaluate(code, to=message, cents=10, virtual=virtual, Wallet=Wallet)
                 log.append("paid")
                 if len(log) == 1:
                     raise OSError("before the first debit is saved")
@@ -325,8 +326,6 @@ import asyncio
 from functools import partial
 from threading import Lock as connect
 from effactor import Actor, ActorSystem
-
-Render = str
 
 {renderer}
     def __init__(self, connection=None):
