@@ -4,24 +4,18 @@ import argparse
 import asyncio
 import os
 import time
-from dataclasses import dataclass
 from math import isqrt
 
-from effactor import Actor, ActorSystem, Message, handler, pool
+from effactor import Actor, ActorSystem, actormethod, pool
 from effactor.hosts import ProcessHosts, RayHosts
 
 PARTS = 100  # more than there are workers, so that all are busy until the end
 
 
-@dataclass(frozen=True)
-class Count(Message[int]):
-    numbers: range
-
-
-class Counter(Actor[Count]):
-    @handler
-    def count(self, message: Count) -> int:
-        return sum(map(is_prime, message.numbers))
+class Counter(Actor):
+    @actormethod
+    def count(self, numbers: range) -> int:
+        return sum(map(is_prime, numbers))
 
 
 def is_prime(number: int) -> bool:
@@ -34,7 +28,7 @@ async def count_primes(limit: int, workers: int, hosts: ProcessHosts | RayHosts)
     parts = [range(limit * part // PARTS, limit * (part + 1) // PARTS) for part in range(PARTS)]
     async with ActorSystem("primes", dispatchers={"process": hosts}) as system:
         counters = await system.spawn(pool(Counter, workers), "counters", dispatcher="process")
-        replies = asyncio.as_completed([counters.ask(Count(part)) for part in parts])
+        replies = asyncio.as_completed([counters.ask(Counter.count(part)) for part in parts])
         found = 0
         for done, reply in enumerate(replies, 1):
             found += await reply
