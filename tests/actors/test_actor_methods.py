@@ -36,6 +36,7 @@ from effactor import (
     virtual,
 )
 from effactor.actors._message import reply_type_of
+from effactor.errors import MissingAnswer
 from effactor.interpreters import dry_run, simulate
 from effactor.programs import every
 from effactor.testing import explore_races
