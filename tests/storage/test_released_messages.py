@@ -14,6 +14,8 @@ from releases.released_messages import (
     CODEC,
     DEAD_LETTER,
     ITEMS,
+    METHOD_CODEC,
+    PAYMENT,
     RECORDING,
     TIME,
     Sale,
@@ -87,6 +89,11 @@ def test_the_entries_of_redis_are_read(stored: Any, *, has_new_fields: bool) -> 
     error = encoding.read_error(Charge(5), json.dumps(described).encode(), "till", CODEC)
     assert isinstance(error, DeclinedError)
     assert error.code == 3
+
+
+def test_the_message_of_a_method_is_read_from_redis(stored: Any) -> None:
+    fields = {name.encode(): text.encode() for name, text in stored["redis"]["method"].items()}
+    assert encoding.read_message(Entry(b"1-0", fields), METHOD_CODEC).message == PAYMENT
 
 
 @also_with_new_fields

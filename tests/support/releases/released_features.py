@@ -33,6 +33,7 @@ from effactor import (
     Message,
     Program,
     SendOptions,
+    actormethod,
     fail,
     free_ask,
     free_call,
@@ -202,6 +203,26 @@ class Alarm(Actor[str], persistent="alarm"):
             self.context.cancel_timer(message)
 
 
+class Tally(Actor, persistent="tally"):
+    """The messages of its methods are stored in a run, in the outbox and in a timer."""
+
+    def save_state(self) -> None:
+        pass
+
+    def load_state(self, state: None) -> None:
+        pass
+
+    @actormethod
+    def note(self, text: str, *, times: int = 1) -> str:
+        return effect(text * times)
+
+    @actormethod
+    @program
+    def note_later(self) -> Do[None, Any]:
+        self.context.schedule_once(0, Tally.note("a method from a timer"))
+        yield from free_tell(virtual(Tally, "bob"), Tally.note("a method from the outbox"))
+
+
 @transaction(SESSIONS)
 def book(_session: Session, name: str) -> str:
     return effect(name)
@@ -357,9 +378,16 @@ def in_rounds() -> Do[Any, Any]:
     return (yield from free_wait_for_signal("go"))
 
 
+@program
+def tallying(last: Message[str]) -> Do[Any, Any]:
+    first = yield from free_ask(virtual(Tally, "cleo"), Tally.note("a method as a step"))
+    yield from free_wait_for_signal("go")
+    return first, (yield from free_ask(virtual(Tally, "cleo"), last))
+
+
 PROGRAMS: Final[list[Any]] = [
     *(noted, waiting, declining, parent, yearly, cleaning, failing_cleanup, writing, patched),
-    *(limited, retrying, impatient, resumed, edited, other_steps, in_rounds),
+    *(limited, retrying, impatient, resumed, edited, other_steps, in_rounds, tallying),
 ]
 
 
@@ -377,7 +405,7 @@ def durable_of(system: ActorSystem, stores: Stores) -> Durable:
         system,
         stores.runs,
         PROGRAMS,
-        actors=[Account, Alarm, Reader],
+        actors=[Account, Alarm, Reader, Tally],
         handlers={Quote: repr},
         store=store,
         grace_period=0,
@@ -437,6 +465,7 @@ async def _first_deployment(stores: Stores) -> None:
                 limited,
             ):
                 await durable.start(each(), id=each.__name__)
+            await durable.start(tallying(Tally.note("a method as an argument")), id="tallying")
             await durable.run(other_steps(), id="other steps")
             await durable.start(patched(is_first=True), id="patched")
             await durable.signal("patched", "item", "no item", key="first")
@@ -458,6 +487,7 @@ async def _first_deployment(stores: Stores) -> None:
                 "patched",
                 "retrying",
                 "limited",
+                "tallying",
                 "yearly",
             ):
                 await _until(durable, run, "'go'")
@@ -487,6 +517,7 @@ async def _second_deployment(stores: Stores) -> None:
             await _until(durable, "impatient", "running")
             await _add(5, "first")
             await Deployed.system.ask(virtual(Alarm, "ada"), "set")
+            await Deployed.system.ask(virtual(Tally, "ada"), Tally.note_later())
             await _until_effects("the author has worked", "poison")
             if stores.is_temporal:
                 return
@@ -549,6 +580,7 @@ async def finish(stores: Stores) -> dict[str, object]:
                     ends[status.id] = type(error).__name__
             await _until_effects("for a virtual actor", "for a spawned actor", "for a topic")
             await _until_effects("from a timer", "from a tick")
+            await _until_effects("a method from a timer", "a method from the outbox")
             await _until(durable, "from the outbox", "succeeded")
             ends["totals"] = [await _add(1, "second"), await _add(5, "first")]
             if not stores.is_temporal:

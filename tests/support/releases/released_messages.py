@@ -13,6 +13,7 @@ from unittest.mock import Mock
 
 from releases.released_runs import Charge, DeclinedError, Item
 
+from effactor import Actor, actormethod
 from effactor.brokers import MemoryBroker
 from effactor.interpreters import simulate
 from effactor.stream_agents import App, tumbling
@@ -50,6 +51,16 @@ RECORDING: Final = Recording(
 )
 
 
+class Register(Actor):
+    @actormethod
+    def pay(self, item: Item, *, cents: int = 100) -> int:
+        return cents
+
+
+PAYMENT: Final = Register.pay(Item("tea"), cents=5)
+METHOD_CODEC: Final = Codec(Register.pay)
+
+
 def _as_texts(fields: Iterable[tuple[str, bytes | None]]) -> dict[str, str]:
     return {name: (data or b"").decode("latin-1") for name, data in fields}
 
@@ -77,8 +88,11 @@ def _redis_samples() -> dict[str, object]:
     envelope = Mock(message=Charge(5), id="m", correlation_id="c", time_to_live=9.0, sent_at=TIME)
     envelope.outgoing_headers.return_value = {"tenant": "a"}
     fields = encoding.write_message(envelope, CODEC, "client/1")
+    envelope.message = PAYMENT
+    of_method = encoding.write_message(envelope, METHOD_CODEC, "client/1")
     return {
         "message": _as_texts((name.decode(), data) for name, data in fields.items()),
+        "method": _as_texts((name.decode(), data) for name, data in of_method.items()),
         "error": encoding.write_error(Charge(5), DeclinedError(3), CODEC).decode(),
     }
 
