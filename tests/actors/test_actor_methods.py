@@ -370,6 +370,16 @@ def test_the_simulator_says_how_to_declare_a_hidden_error() -> None:
     assert "@actormethod(raises=KeyError)" in "".join(getattr(error, "__notes__", [str(error)]))
 
 
+def test_a_test_that_fails_after_a_hidden_error_says_how_to_declare_it() -> None:
+    def scenario(sim: Simulation) -> None:
+        outcome = sim.run(free_ask(sim.spawn(Till), Till.fail(KeyError)).attempt())
+        assert isinstance(outcome.failure(), KeyError)
+
+    error = simulate(scenario).error
+    assert isinstance(error, AssertionError)
+    assert "@actormethod(raises=KeyError)" in "".join(error.__notes__)
+
+
 # ---------------------------------------------------------------- stored names
 
 
@@ -485,6 +495,63 @@ def test_a_call_in_place_of_a_message_warns_when_the_class_is_defined() -> None:
 
     assert sorted(each.lineno - Device.first_line for each in warned) == [3, 4, 7, 8]
     assert "write Device.silence(...)" in str(warned[0].message)
+
+
+def test_a_forgotten_decorator_warns_where_the_class_sends_the_method() -> None:
+    with pytest.warns(RuntimeWarning, match="put @actormethod above it") as warned:
+
+        class Device(Actor[Any]):
+            def report(self) -> str:
+                return "fine"
+
+            @staticmethod
+            def greeting() -> str:
+                return "hello"
+
+            @actormethod
+            def begin(self) -> None:
+                self.context.schedule_once(1, Device.report())  # type: ignore[call-arg]
+                self.context.schedule_once(1, Device.report(self))
+                self.context.schedule_once(1, Device.greeting())
+
+    assert len(warned) == 1
+
+
+class Undecorated(Actor[Any]):
+    cents = 0
+
+    def set_to(self, cents: int) -> None:
+        self.cents = cents
+
+    def pay(self, cents: int = 100) -> None:
+        self.cents += cents
+
+    def misspell(self) -> object:
+        return self.centz  # type: ignore[attr-defined]
+
+
+UNDECORATED: Any = Undecorated()
+
+
+@pytest.mark.parametrize(
+    ("call", "has_advice"),
+    [
+        ("Undecorated.set_to(5)", True),
+        ("Undecorated.pay(5)", True),
+        ("UNDECORATED.set_to()", False),
+        ("UNDECORATED.misspell()", False),
+        ("Till.set_to()", False),
+    ],
+)
+def test_the_error_of_a_plain_method_that_is_called_on_its_class_names_the_decorator(
+    call: str, *, has_advice: bool
+) -> None:
+    def scenario(_sim: Simulation) -> None:
+        exec(call, dict(globals()))  # noqa: S102
+
+    error = simulate(scenario).error
+    assert isinstance(error, TypeError | AttributeError)
+    assert ("put @actormethod above it" in str(getattr(error, "__notes__", ""))) == has_advice
 
 
 def test_a_forgotten_step_in_it_warns() -> None:

@@ -28,6 +28,7 @@ from typing import TYPE_CHECKING, Any, Final
 from returns.primitives.exceptions import UnwrapFailedError
 
 from effactor._internal.quoting import class_of, quoted
+from effactor.actors._method_mistakes import advice_on_forgotten_decorator
 from effactor.programs._program import Program
 from effactor.programs._structure import (
     AWAITABLE_ADVICE,
@@ -94,7 +95,7 @@ def explain(error: BaseException) -> BaseException:
 
     The traceback of *error* must begin at the interpreter frame that resumed the user's generator.
     """
-    explain_missing_attribute(error)
+    add_advice(error)
     replacement = _replacement_for(error)
     if replacement is None:
         return error
@@ -102,7 +103,15 @@ def explain(error: BaseException) -> BaseException:
     return replacement.with_traceback(error.__traceback__)
 
 
-def explain_missing_attribute(error: BaseException) -> None:
+def add_advice(error: BaseException) -> None:
+    """Add a note to an error of Python that a forgotten decorator or `yield from` has caused."""
+    _explain_missing_attribute(error)
+    advice = advice_on_forgotten_decorator(error)
+    if advice is not None:
+        note(error, advice)
+
+
+def _explain_missing_attribute(error: BaseException) -> None:
     """Add advice if code has taken a generator for a program, or a program for its result."""
     if type(error) is not AttributeError or error.name is None:
         return
