@@ -28,8 +28,16 @@ class Place(NamedTuple):
         return [each for each in self.parents if isinstance(each, functions)]
 
     def is_in_function_with(self, decorator: str) -> bool:
-        decorators = [each for function in self.functions for each in function.decorator_list]
-        return decorator in map(ast.unparse, decorators)
+        return any(_has_decorator(function, decorator) for function in self.functions)
+
+    @property
+    def enclosing_class(self) -> ast.ClassDef | None:
+        classes = (each for each in reversed(self.parents) if isinstance(each, ast.ClassDef))
+        return next(classes, None)
+
+
+def _has_decorator(function: ast.FunctionDef | ast.AsyncFunctionDef, name: str) -> bool:
+    return name in [ast.unparse(each).partition("(")[0] for each in function.decorator_list]
 
 
 def anywhere(place: Place) -> bool:
@@ -41,7 +49,7 @@ def in_tests(place: Place) -> bool:
 
 
 def in_handler(place: Place) -> bool:
-    return place.is_in_function_with("handler")
+    return place.is_in_function_with("handler") or place.is_in_function_with("actormethod")
 
 
 def outside_handlers(place: Place) -> bool:
@@ -61,6 +69,31 @@ def is_decorator(place: Place) -> bool:
 def calls_a_name(place: Place) -> bool:
     """Take `free_ask(...)`, but not `free_ask(...).retry(...)`, which begins with the same text."""
     return isinstance(place.node, ast.Call) and isinstance(place.node.func, ast.Name)
+
+
+def is_sent(place: Place) -> bool:
+    """Take an argument of an ask, a tell or a timer."""
+    parent = place.parents[-1]
+    if not isinstance(parent, ast.Call) or place.node not in parent.args:
+        return False
+    return bool(re.search(r"(ask|tell|tell_nowait|schedule_\w+)$", ast.unparse(parent.func)))
+
+
+def is_sent_by_its_own_class(place: Place) -> bool:
+    owner = place.enclosing_class
+    if owner is None or not is_sent(place):
+        return False
+    return ast.unparse(place.node).startswith(f"{owner.name}.")
+
+
+def calls_own_actormethod(place: Place) -> bool:
+    owner = place.enclosing_class
+    return owner is not None and any(
+        ast.unparse(place.node).startswith(f"self.{method.name}(")
+        for method in owner.body
+        if isinstance(method, ast.FunctionDef | ast.AsyncFunctionDef)
+        if _has_decorator(method, "actormethod")
+    )
 
 
 def is_last_statement(place: Place) -> bool:
@@ -109,6 +142,7 @@ class Kind:
 
 _OWN_ATTRIBUTE: Final = r"((?:self|message|order|claim|shop|payments)\.\w+)"
 _PLAIN_CALL: Final = r"(Fake\w+|\w+Error|Bank|Post|heading|.*\.reset|.*\.clear)\(\)"
+_METHOD_MESSAGE: Final = r"(?!ActorRef)([A-Z]\w*)\.([a-z]\w*)"
 _UNUSED: Final = "no run has used the answer"
 _NOT_RUN: Final = r"yield from|never (run|ran)|not run"
 _IN_A_BODY: Final = r"free_now|free_uuid|free_sleep"
@@ -159,6 +193,19 @@ KINDS: Final = [
          r"no actor.*/\w+z|/\w+z.*mean", in_application),
     Kind("actor for its class", ast.Call, r"[\w.]+\.spawn\(\w+(?=,)", r"\g<0>()", "lambda|factory"),
     Kind("actor for its factory", ast.Call, r"([\w.]+\.spawn\()lambda: ", r"\1", "lambda|factory"),
+    # Methods as messages
+    Kind("method call for its message", ast.Call, _METHOD_MESSAGE, r"self.\2", "runs the method",
+         is_sent_by_its_own_class),
+    Kind("message for a method call", ast.Call, r"self\.(\w+)\(", r"type(self).\1(self, ",
+         r"write self\.", calls_own_actormethod),
+    Kind("method of a ref", ast.Call, rf"free_ask\((\w+), {_METHOD_MESSAGE}(\([^()]*\))\)$",
+         r"\1.\3\4", r"ref\.ask\("),
+    # Without arguments, this is among the forgotten parentheses.
+    Kind("method for its message", ast.Call, rf"{_METHOD_MESSAGE}\(.+\)$", r"\1.\2",
+         r"parenthes|is a class|the class", is_sent),
+    Kind("forgotten @actormethod", ast.expr, r"actormethod(\(.*\))?$", "(lambda f: f)",
+         "@actormethod", is_decorator),
+    Kind("forgotten raises", ast.Call, r"actormethod\(raises=.*\)$", "actormethod", "raises="),
     # Durable workflows
     Kind("clock in a body", ast.YieldFrom, r"yield from free_now\(\)",
          "__import__('datetime').datetime.now(__import__('datetime').UTC)", _IN_A_BODY),

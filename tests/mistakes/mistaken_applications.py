@@ -76,6 +76,13 @@ _NEVER_CHARGES: Final = Bug("purchase.py", "payments.charge, order.id", "print, 
 
 APPLICATIONS: Final = [
     Application(
+        "sensors",
+        bugs=[
+            Bug("sensors.py", "degrees > 100", "False"),
+            Bug("sensors.py", "timeout = 3600", "timeout = 36000"),
+        ],
+    ),
+    Application(
         "tutorial_1",
         shown=_files_of("start/first-workflow.md", "theatre test_theatre"),
         bugs=[

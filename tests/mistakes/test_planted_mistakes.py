@@ -29,7 +29,7 @@ ROWS: Final = {
 }
 """The kinds of mistakes that may be silent, each with its row in the page on tests."""
 
-SLOW_TO_QUICK: Final = ("offers", "auction", "bookshop")
+SLOW_TO_QUICK: Final = ("sensors", "offers", "auction", "bookshop")
 """The applications of the gate's sample, which takes each kind from the last that has it."""
 
 DEAR_KINDS: Final = (
