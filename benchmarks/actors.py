@@ -6,7 +6,7 @@ import asyncio
 from dataclasses import dataclass
 
 from benchmarks.classic import Direct, Dispatching, PlainDirect
-from effactor import Actor, Message, handler
+from effactor import Actor, Message, actormethod, handler
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,6 +43,14 @@ class Plain(Actor[Get]):
     @handler
     def get(self, message: Get) -> int:
         return message.number
+
+
+class WithMethod(Actor):
+    """The same as `Plain`, but its message class is derived from the method."""
+
+    @actormethod
+    def get(self, number: int) -> int:
+        return number
 
 
 class Counting(Actor[Get | Handled]):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable
+from dataclasses import replace
 from typing import Any
 
 from benchmarks.actors import (
@@ -11,6 +12,7 @@ from benchmarks.actors import (
     Get,
     Pause,
     Plain,
+    WithMethod,
     classic,
     classic_direct,
     classic_plain_direct,
@@ -19,7 +21,7 @@ from benchmarks.call_counts import CallCounter, Calls
 from benchmarks.classic import Dispatching, stop_all
 from benchmarks.crowds import Crowd, classic_crowd, our_crowd
 from benchmarks.durable import in_a_loop, in_a_process
-from benchmarks.measuring import Case, Effort, Row, compare, speedup
+from benchmarks.measuring import Case, Effort, Row, at_most, compare, overhead, speedup
 from effactor import ActorSystem
 
 TOPIC = "asks"
@@ -41,6 +43,7 @@ async def gathered(ask: _Ask, message: object, rounds: int) -> None:
 async def rows(effort: Effort) -> list[Row]:
     async with ActorSystem("asks") as system:
         timed = [*await sequential(effort, system), *await concurrent(effort, system)]
+        timed.append(await method_row(effort, system))
     return [*timed, calls_row()]
 
 
@@ -82,6 +85,25 @@ async def sequential(effort: Effort, system: ActorSystem) -> list[Row]:
         speedup(TOPIC, "one by one, async def", measured, "async", "classic async", 6.3),
         speedup(TOPIC, "one by one, def", measured, "def", "classic def", 6.6),
     ]
+
+
+async def method_row(effort: Effort, system: ActorSystem) -> Row:
+    """Build a message for each ask, as a caller does: `WithMethod.get(1)` against `Get(1)`."""
+    n = effort.times(20_000)
+    with_method = await system.spawn(WithMethod)
+    plain = await system.spawn(Plain)
+
+    async def ask_method() -> None:
+        for number in range(n):
+            await with_method.ask(WithMethod.get(number))
+
+    async def ask_class() -> None:
+        for number in range(n):
+            await plain.ask(Get(number))
+
+    measured = await compare(effort, Case("method", n, ask_method), Case("class", n, ask_class))
+    row = overhead(TOPIC, "a method's message, against a class", measured, "method", "class")
+    return replace(row, target=at_most(1.35))
 
 
 async def concurrent(effort: Effort, system: ActorSystem) -> list[Row]:
