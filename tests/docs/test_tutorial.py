@@ -30,7 +30,7 @@ def files_of_the_first_tutorial() -> dict[str, str]:
 @pytest.mark.process
 def test_the_fixed_workflow_is_drawn_as_the_first_tutorial_says(tmp_path: Path) -> None:
     for name, code in files_of_the_first_tutorial().items():
-        (tmp_path / name).write_text(code.replace("IsFree", "Take"), "utf-8")
+        (tmp_path / name).write_text(code.replace("Seat.is_free", "Seat.take"), "utf-8")
     command = [sys.executable, "-W", "error", "-X", "utf8", "try_theatre.py"]
     printed = subprocess.check_output(command, cwd=tmp_path, encoding="utf-8")
     assert "Ada: bought\nBob: too late\n" in printed
