@@ -82,7 +82,7 @@ def test_the_late_message_of_the_tutorial(page: Page, save: Callable[[str], None
     python("-m", "pytest", *plugin_options(), "test_race.py", status=1)
     [written] = Path.cwd().rglob("*.html")
     page.set_content(written.read_text("utf-8"))
-    assert "Sell(" in page.inner_text("main")
+    assert "sell(" in page.inner_text("main")
     assert "AfterIdle" not in page.inner_text("main")  # the line of the seat, not the asker
     save("late-message.png")
 

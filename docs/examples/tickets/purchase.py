@@ -8,7 +8,7 @@ from pydantic import Field
 from effactor import AskFailed, Do, free_ask, free_call, program, virtual
 from effactor.schedules import exponential
 from payments import Declined, NoAnswer, Payments
-from seats import Hold, Release, Seat, Sell, Taken
+from seats import Seat, Taken
 
 PRICE = 4500  # cents
 Name = Annotated[str, Field(pattern=r"^[A-Za-z0-9_-]{1,64}$")]  # FastAPI checks it
@@ -33,13 +33,13 @@ class Order:
 def buy(payments: Payments, order: Order) -> Do[None, AskFailed | NoAnswer | Taken | Declined]:
     seat = virtual(Seat, order.seat)
     charge = free_call(payments.charge, order.id, order.card, PRICE).refine(Declined, NoAnswer)
-    sell = free_ask(seat, Sell(order.id)).retry(UNTIL_ANSWERED)
+    sell = free_ask(seat, Seat.sell(order.id)).retry(UNTIL_ANSWERED)
 
-    yield from free_ask(seat, Hold(order.id)).retry(UNTIL_ANSWERED)
+    yield from free_ask(seat, Seat.hold(order.id)).retry(UNTIL_ANSWERED)
     yield from charge.retry(UNTIL_ANSWERED).then(sell).on_error(undo(payments, order))
 
 
 @program
 def undo(payments: Payments, order: Order) -> Do[None, AskFailed | NoAnswer]:
-    yield from free_ask(virtual(Seat, order.seat), Release(order.id)).retry(UNTIL_ANSWERED)
+    yield from free_ask(virtual(Seat, order.seat), Seat.release(order.id)).retry(UNTIL_ANSWERED)
     yield from free_call(payments.refund, order.id).refine(NoAnswer).retry(UNTIL_ANSWERED)

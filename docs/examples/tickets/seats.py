@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 
-from effactor import Actor, AfterIdle, Message, StopPolicy, handler
+from effactor import Actor, AfterIdle, MessageTo, StopPolicy, actormethod
 
 HOLD = timedelta(minutes=10)
 
@@ -18,56 +18,33 @@ class Claim:
     until: datetime | None  # None if the seat is sold
 
 
-@dataclass(frozen=True)
-class Hold(Message[Claim, Taken]):
-    order: str
-
-
-@dataclass(frozen=True)
-class Sell(Message[None, Taken]):
-    order: str
-
-
-@dataclass(frozen=True)
-class Release(Message[None]):
-    order: str
-
-
-@dataclass(frozen=True)
-class Look(Message[Claim | None]):
-    pass
-
-
-class Seat(Actor[Hold | Sell | Release | Look], persistent="seat"):
+class Seat(Actor[MessageTo["Seat"]], persistent="seat"):
     claim: Claim | None = None
 
-    @handler
-    def hold(self, message: Hold) -> Claim:
-        self.check(message.order)
-        self.claim = self.current() or Claim(message.order, datetime.now(UTC) + HOLD)
+    @actormethod(raises=Taken)
+    def hold(self, order: str) -> Claim:
+        self.check(order)
+        self.claim = self.look() or Claim(order, datetime.now(UTC) + HOLD)
         return self.claim
 
-    @handler
-    def sell(self, message: Sell) -> None:
-        self.check(message.order)
-        self.claim = Claim(message.order, until=None)
+    @actormethod(raises=Taken)
+    def sell(self, order: str) -> None:
+        self.check(order)
+        self.claim = Claim(order, until=None)
 
-    @handler
-    def release(self, message: Release) -> None:
-        if self.claim and self.claim.order == message.order:
+    @actormethod
+    def release(self, order: str) -> None:
+        if self.claim and self.claim.order == order:
             self.claim = None
 
-    @handler
-    def look(self, message: Look) -> Claim | None:
-        return self.current()
-
-    def current(self) -> Claim | None:
+    @actormethod
+    def look(self) -> Claim | None:
         # A stored time ends the hold, so the seat needs no timer.
         has_ended = self.claim and self.claim.until and self.claim.until <= datetime.now(UTC)
         return None if has_ended else self.claim
 
     def check(self, order: str) -> None:
-        if (claim := self.current()) and claim.order != order:
+        if (claim := self.look()) and claim.order != order:
             raise Taken("another order has the seat")
 
     def save_state(self) -> Claim | None:

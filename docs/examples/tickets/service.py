@@ -20,7 +20,7 @@ from effactor.errors import RunStuck, RunSuspended, StoreFailed
 from effactor.interpreters import trace_messages
 from payments import Declined, Payments, request_id
 from purchase import Name, Order, buy
-from seats import Claim, Hold, Look, Seat, Taken
+from seats import Claim, Seat, Taken
 
 UNAVAILABLE = (AskFailed, RunStuck, RunSuspended, StoreFailed)
 STATUS = {Declined: 402, Taken: 409, **dict.fromkeys(UNAVAILABLE, 503)}
@@ -50,12 +50,12 @@ router = APIRouter()
 
 @router.get("/seats/{seat}")
 async def get_seat(seat: Name, backend: BackendDep) -> Claim | None:
-    return await backend.system.ask(virtual(Seat, seat), Look())
+    return await backend.system.ask(virtual(Seat, seat), Seat.look())
 
 
 @router.put("/seats/{seat}/holds/{order}")
 async def put_hold(seat: Name, order: Name, backend: BackendDep) -> Claim:
-    return await backend.system.ask(virtual(Seat, seat), Hold(order))
+    return await backend.system.ask(virtual(Seat, seat), Seat.hold(order))
 
 
 @router.post("/orders")

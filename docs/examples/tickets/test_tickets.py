@@ -26,7 +26,7 @@ from effactor.interpreters import Verdict, explore, simulate
 from effactor.testing import crash_sweep
 from payments import Payments
 from purchase import PRICE, Order, buy
-from seats import Look, Seat
+from seats import Seat
 from service import TLS, create_app
 
 MINUTE = 60
@@ -102,7 +102,7 @@ def two_orders(payments: Payments, card: str) -> Do[None]:
 
 def sweep(card: str) -> Verdict:
     async def only_the_buyer_has_paid(system: ActorSystem) -> None:
-        claim = await system.ask(virtual(Seat, "A1"), Look())
+        claim = await system.ask(virtual(Seat, "A1"), Seat.look())
         is_sold = claim is not None and claim.until is None
         assert provider.paid == ({claim.order: PRICE} if claim and is_sold else {})
 
@@ -188,7 +188,7 @@ def test_each_request_has_one_trace_its_own_id_and_metrics() -> None:
     for span in exporter.get_finished_spans():
         assert span.context
         names[span.context.trace_id].add(span.name)
-    steps = {"POST /orders", "handle Hold", "call Payments.charge", "handle Sell"}
+    steps = {"POST /orders", "handle hold", "call Payments.charge", "handle sell"}
     assert [steps <= each for each in names.values()] == [True, True]
 
 

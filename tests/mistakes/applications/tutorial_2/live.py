@@ -8,7 +8,7 @@ import provider
 from effactor import ActorSystem, virtual
 from payments import Payments
 from purchase import Order, buy
-from seats import Hold, Look, Seat, Taken
+from seats import Seat, Taken
 
 transport = httpx.ASGITransport(provider.app)
 payments = Payments(httpx.AsyncClient(transport=transport, base_url="http://provider"))
@@ -17,7 +17,7 @@ payments = Payments(httpx.AsyncClient(transport=transport, base_url="http://prov
 async def hold(order):
     async with ActorSystem("tickets", store="seats.db") as system:
         try:
-            claim = await system.ask(virtual(Seat, "A1"), Hold(order))
+            claim = await system.ask(virtual(Seat, "A1"), Seat.hold(order))
             print(claim.order, "holds the seat")
         except Taken as error:
             print(f"{order}: {error}")
@@ -32,7 +32,7 @@ async def purchases():
 
 async def look():
     async with ActorSystem("tickets", store="seats.db") as system:
-        print(provider.paid, await system.ask(virtual(Seat, "A2"), Look()))
+        print(provider.paid, await system.ask(virtual(Seat, "A2"), Seat.look()))
 
 
 asyncio.run(hold("ada"))

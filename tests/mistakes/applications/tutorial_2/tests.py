@@ -7,14 +7,14 @@ from effactor import virtual
 from effactor.testing import crash_sweep
 from payments import Payments
 from purchase import Order, buy
-from seats import Look, Seat
+from seats import Seat
 
 transport = httpx.ASGITransport(provider.app)
 payments = Payments(httpx.AsyncClient(transport=transport, base_url="http://provider"))
 
 
 async def paid_once_and_sold(system):
-    claim = await system.ask(virtual(Seat, "A1"), Look())
+    claim = await system.ask(virtual(Seat, "A1"), Seat.look())
     assert (claim.order, claim.until, provider.paid) == ("ada", None, {"ada": 4500})
 
 
