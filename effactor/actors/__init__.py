@@ -3,17 +3,17 @@
 This package describes actors: their classes, handlers, messages, refs, mailboxes, supervision and
 stop policies, and the operations of programs on them. An `ActorSystem` runs them::
 
-    from effactor import Actor, ActorSystem, handler
+    from effactor import Actor, ActorSystem, actormethod
 
-    class Clerk(Actor[str]):
-        @handler
+    class Clerk(Actor):
+        @actormethod
         def serve(self, order: str) -> str:
             return f"one {order}"
 
     async def main() -> None:
         async with ActorSystem("shop") as system:
             clerk = await system.spawn(Clerk, "clerk")
-            assert await clerk.ask("tea") == "one tea"
+            assert await clerk.ask(Clerk.serve("tea")) == "one tea"
 """
 
 # The modules. What actors do at run time is in `effactor_interpreters.runtime`.
