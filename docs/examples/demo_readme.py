@@ -18,7 +18,8 @@ MAX_LINES = 100
 PAY_OUT = "python -c 'import asyncio, payouts; asyncio.run(payouts.main())'"
 SAVE_PAGE = 'verdict.failure.html("race.html")\n'
 # With a file of its own, pytest does not read the settings of this repository.
-PYTEST_INI = "[pytest]\naddopts = -p effactor --disable-warnings\n"
+# -rN leaves out the summary that repeats each failure.
+PYTEST_INI = "[pytest]\naddopts = -p effactor --disable-warnings -rN\n"
 BY_HAND = """from bank import engine, reset_wallet
 from effactor import free_thread, program
 from effactor.testing import crash_sweep
@@ -102,7 +103,7 @@ def kill_and_resume() -> None:
 
 def main() -> None:
     write_files()
-    announce("1. One workflow over actors: run it, draw it, and find its race.")
+    announce("1. One program over actors: run it, draw it, simulate it, and find its race.")
     call("python try_shop.py", prints="-1 when run concurrently")
 
     announce("2. Find a race in a FastAPI service, from a test that sends one request.")
