@@ -2,9 +2,11 @@
 
 import pytest
 
+from effactor import free_ask, virtual
 from effactor.interpreters import Simulation
 from payments import Declined
 from purchase import Order, buy
+from seats import Seat
 
 
 class FakePayments(set[str]):  # the orders that are paid
@@ -29,5 +31,6 @@ def test_one_of_two_customers_pays(sim: Simulation) -> None:
 def test_a_declined_card_frees_the_seat(sim: Simulation) -> None:
     paid = FakePayments()
     sim.run(buy(paid, Order("eve", "A1", "blocked")).attempt())
+    assert sim.run(free_ask(virtual(Seat, "A1"), Seat.look())) is None
     sim.run(buy(paid, Order("ada", "A1", "visa")))
     assert paid == {"ada"}
