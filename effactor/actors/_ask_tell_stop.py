@@ -20,6 +20,7 @@ from effactor.actors._checks import check_options, check_stop_mode, is_callable,
 from effactor.actors._envelope import Asking, SendOptions
 from effactor.actors._errors import AskFailed
 from effactor.actors._message import Query
+from effactor.actors._methods import is_method_message, name_of_message
 from effactor.actors._ref import ActorRef, HowToStop
 from effactor.programs._operation import Operation, R_co
 from effactor.programs._program import Program
@@ -131,12 +132,15 @@ def free_ask(
         the handler raised another exception.
 
     Raises:
+        TypeError: If *message* is an `@actormethod` that was not called.
         ValueError: If *timeout* is negative or NaN.
     """
     is_ref = target.__class__ is ActorRef  # fast path: a ref needs no further checks
     is_ephemeral = not is_ref and is_callable(target)
     if not (is_ref or is_ephemeral):
         require_ref("free_ask", target, "target", wanted="an ActorRef or an actor class")
+    if type(message) is type:
+        _refuse_uncalled_method("free_ask", message)
     if timeout is not None:
         timeout = checked_timeout("free_ask", timeout)
     if options is not None:
@@ -185,6 +189,8 @@ def free_tell(
         immediately, and the message is delivered at least once after the handler's commit.
     """
     require_ref("free_tell", ref)
+    if type(message) is type:
+        _refuse_uncalled_method("free_tell", message)
     if options is not None:
         check_options("free_tell", options)
     return Tell(ref, message, options)
@@ -232,3 +238,12 @@ def free_stop(
     require_ref("free_stop", ref)
     check_stop_mode("free_stop", mode)
     return Stop(ref, mode)
+
+
+def _refuse_uncalled_method(where: str, message: type[object]) -> None:
+    """Refuse `Seat.hold` for `Seat.hold()` now, because a `retry` would hide the `Unhandled`."""
+    if is_method_message(message):
+        name = name_of_message(message)
+        raise TypeError(
+            f"{where}: message is {name} without its parentheses; call it, as in {name}(...)"
+        )

@@ -435,6 +435,8 @@ REFUSED = {
     "class A(Till):\n def move(self, to, source): ...": "to would get the value of source",
     "class A(Till):\n def set_to(self, cents): yield": "put @program above it",
     "class A(Till):\n set_to = 5": "must be an ordinary method",
+    "free_ask(Till, Till.pay)": r"call it, as in Till\.pay\(",
+    "free_tell(ActorRef.at('/till'), Till.pay)": r"call it, as in Till\.pay\(",
     "actormethod(Empty)": r"write @actormethod\(raises=Empty\)",
     "actormethod(raises=Empty | Locked)": "a tuple of classes",
     "Till.pay(Till(), 5)": r"write self\.pay",
