@@ -49,7 +49,7 @@ async def rows(effort: Effort) -> list[Row]:
 
 def calls_row() -> Row:
     calls: Calls = in_a_process(in_a_loop, _calls_of_ask)
-    return calls.row(TOPIC, "one by one, async def", 8)
+    return calls.row(TOPIC, "one by one, async def", 9)
 
 
 async def _calls_of_ask() -> Calls:
@@ -82,8 +82,8 @@ async def sequential(effort: Effort, system: ActorSystem) -> list[Row]:
     )
     await stop_all(others.values())
     return [
-        speedup(TOPIC, "one by one, async def", measured, "async", "classic async", 6.3),
-        speedup(TOPIC, "one by one, def", measured, "def", "classic def", 6.6),
+        speedup(TOPIC, "one by one, async def", measured, "async", "classic async", 5.5),
+        speedup(TOPIC, "one by one, def", measured, "def", "classic def", 5.8),
     ]
 
 

@@ -40,10 +40,10 @@ ATTEMPTS: Final = 3
 WAIT: Final = 0.001  # seconds, as for a quick query
 
 ASK_BASELINES: Final = {
-    "plain": (0.9, 0.7),
-    "timeouts": (0.5, 0.3),
+    "plain": (0.9, 0.8),
+    "timeouts": (0.5, 0.4),
     "mailbox of 1,000": (1.1, 1.1),
-    "mailbox of 100": (0.8, 0.7),
+    "mailbox of 100": (0.8, 0.8),
     "one middleware": (1.5, 2.0),
     "pool of 4": (1.3, 1.6),
     "the handler waits": (1.4, 1.9),

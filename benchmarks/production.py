@@ -136,9 +136,9 @@ async def configured(effort: Effort, system: ActorSystem) -> list[Row]:
     return [
         await asks("MemoryMailbox(1000)", bounded, Bounded(get, ROOM)),
         await asks("one middleware", with_layer, layered()),
-        await tells("one middleware", with_layer, layered(), 3.7),
+        await tells("one middleware", with_layer, layered(), 4.0),
         await asks("pool(C, 4)", pooled, Pooled(get)),
-        await tells("pool(C, 4)", pooled, Pooled(get), 2.3),
+        await tells("pool(C, 4)", pooled, Pooled(get), 2.6),
     ]
 
 

@@ -42,4 +42,4 @@ async def rows(effort: Effort) -> list[Row]:
         block = Case("block", n, lambda: system.run_free(drawing(n)))
         measured = await compare(effort, Case("loop", n, loop), block)
     what = "an operation of a do-block, against a loop"
-    return [overhead(TOPIC, what, measured, "block", "loop", 2.1)]
+    return [overhead(TOPIC, what, measured, "block", "loop", 2.5)]

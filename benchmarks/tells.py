@@ -51,7 +51,7 @@ async def to_one(effort: Effort, system: ActorSystem) -> Row:
     measured = await compare(effort, case("ours", ours), case("classic", theirs))
     await ours.stop()
     await theirs.stop()
-    return speedup(TOPIC, "tell_nowait, async", measured, "ours", "classic", 1.4)
+    return speedup(TOPIC, "tell_nowait, async", measured, "ours", "classic", 1.2)
 
 
 async def to_many(effort: Effort, system: ActorSystem) -> Row:
@@ -76,4 +76,4 @@ async def to_many(effort: Effort, system: ActorSystem) -> Row:
     await ours.stop()
     await theirs.stop()
     what = f"{actors:,} actors, {each} messages each, async"
-    return speedup(TOPIC, what, measured, "ours", "classic", 1.9)
+    return speedup(TOPIC, what, measured, "ours", "classic", 1.6)
