@@ -70,20 +70,24 @@ class MessageTo(Generic[S_contra]):
     __slots__ = ()
 
 
+class _NoOwner:
+    """The owner of a method until a class defines that method."""
+
+
 class MethodMessage(MessageTo[S_contra], Message[R, E]):
     """The base class of the messages that `@actormethod` derives."""
 
     # The decorated function, and the class that defines it. `ActorMethod` sets them. The checks for
     # mistakes read the function, and annotations may use the names of the class.
     __effactor_method__: ClassVar[Callable[..., Any]]
-    __effactor_owner__: ClassVar[type[object]] = object
+    __effactor_owner__: ClassVar[type[object]] = _NoOwner
     # The type of the reply, once `__effactor_reply__` has been able to evaluate it.
     __effactor_evaluated_reply__: ClassVar[Any] = _ABSENT
     # `abc` reads this of the descriptor in the defining class, and of this class in subclasses.
     __isabstractmethod__: ClassVar[bool] = False
 
     def __new__(cls, /, *args: object, **_kwargs: object) -> Self:
-        if args and hasattr(type(args[0]), "__effactor_root__"):
+        if args and cls.__effactor_owner__ in type(args[0]).__mro__:
             raise TypeError(
                 f"{name_of_message(cls)}(...) builds a message, so it takes no actor; to call the "
                 f"method, write self.{cls.__name__}(...) or super().{cls.__name__}(...)"

@@ -13,7 +13,7 @@ Invariants:
 * The hash is the same in every process, so that a set of refs has the same order in a replay.
 
 Rejected: letting a ref hand out the binding's own `ask` and `tell`, through a metaclass and slots.
-That saved 6 to 9 % of an ask, but the methods that a reader found here never ran.
+That saved about a tenth of an ask, but the methods that a reader found here never ran.
 """
 
 from __future__ import annotations
@@ -88,7 +88,7 @@ class Binding(Protocol):
     """The runtime object to which an `ActorRef` delegates its methods."""
 
     def ask(
-        self, message: Any, *, timeout: Duration | None = None, options: SendOptions | None = None
+        self, message: Any, timeout: Duration | None = None, options: SendOptions | None = None
     ) -> Coroutine[Any, Any, Any]: ...
 
     def tell_nowait(self, message: Any, options: SendOptions | None = None) -> None: ...
@@ -220,7 +220,7 @@ class ActorRef(Generic[M_contra]):
         Raises:
             AskFailed: If there is no reply.
         """
-        return await self._binding.ask(message, timeout=timeout, options=options)
+        return await self._binding.ask(message, timeout, options)
 
     async def tell(self, message: M_contra, *, options: SendOptions | None = None) -> None:
         """Send a message without waiting for a reply: `await ref.tell(message)`.
@@ -519,7 +519,7 @@ class UnboundVirtual(Unbound):
 
     @override
     async def ask(
-        self, message: Any, *, timeout: Duration | None = None, options: SendOptions | None = None
+        self, message: Any, timeout: Duration | None = None, options: SendOptions | None = None
     ) -> Any:
         return await self._bound("ask").ask(message, timeout=timeout, options=options)
 

@@ -137,7 +137,6 @@ class ActorCell(Cell):
     async def ask(
         self,
         message: object,
-        *,
         timeout: Duration | None = None,
         options: SendOptions | None = None,
     ) -> Any:
