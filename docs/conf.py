@@ -121,6 +121,8 @@ _private = [
         "IncomingEvent",
         "OutgoingEvent",
         "Fn",
+        "ActorMethod",
+        "ActorMethodDecorator",
         "HandlerOf",
         "PlainHandlerOf",
         "Services",

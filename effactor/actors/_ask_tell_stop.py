@@ -240,7 +240,7 @@ def free_stop(
     return Stop(ref, mode)
 
 
-def _refuse_uncalled_method(where: str, message: type[object]) -> None:
+def _refuse_uncalled_method(where: str, message: Any) -> None:
     """Refuse `Seat.hold` for `Seat.hold()` now, because a `retry` would hide the `Unhandled`."""
     if is_method_message(message):
         name = name_of_message(message)

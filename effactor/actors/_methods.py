@@ -60,7 +60,7 @@ _NOT_DEFINED_YET: Final = (NameError, AttributeError)
 
 
 class MessageTo(Generic[S_contra]):
-    """The type of all messages that the `@actormethod`s of an actor class build.
+    """The type of all messages that the methods of an actor class build with `@actormethod`.
 
     With `class Counter(Actor[MessageTo["Counter"]])`, type checkers refuse the messages of other
     actors. The refs then have the type `ActorRef[MessageTo[Counter]]`. This is optional: a plain
@@ -175,7 +175,7 @@ def misplaced_decorator_error(message_class: type[object]) -> TypeError:
     )
 
 
-class Decorator(Protocol[E]):
+class ActorMethodDecorator(Protocol[E]):
     """The type of `actormethod(raises=...)`, for methods that declare the failures `E`."""
 
     @overload
@@ -209,13 +209,15 @@ def actormethod(
 @overload
 def actormethod(method: Callable[Concatenate[Any, P], R], /) -> ActorMethod[P, R, R, Never]: ...
 @overload
-def actormethod(*, raises: type[E]) -> Decorator[E]: ...
+def actormethod(*, raises: type[E]) -> ActorMethodDecorator[E]: ...
 @overload
-def actormethod(*, raises: tuple[type[E1], type[E2]]) -> Decorator[E1 | E2]: ...
+def actormethod(*, raises: tuple[type[E1], type[E2]]) -> ActorMethodDecorator[E1 | E2]: ...
 @overload
-def actormethod(*, raises: tuple[type[E1], type[E2], type[E3]]) -> Decorator[E1 | E2 | E3]: ...
+def actormethod(
+    *, raises: tuple[type[E1], type[E2], type[E3]]
+) -> ActorMethodDecorator[E1 | E2 | E3]: ...
 @overload
-def actormethod(*, raises: tuple[type[E], ...] = ()) -> Decorator[E]: ...
+def actormethod(*, raises: tuple[type[E], ...] = ()) -> ActorMethodDecorator[E]: ...
 def actormethod(method: Any = _ABSENT, /, *, raises: Any = ()) -> Any:
     """Make an actor's method a message: `await counter.ask(Counter.add(5))`.
 

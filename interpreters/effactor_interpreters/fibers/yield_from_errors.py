@@ -54,7 +54,8 @@ _ADVICE_BY_CLASS_NAME: Final = {
     "method": _CALL_ADVICE,
 }
 _OTHER_ADVICE: Final = (
-    f'leave out "yield from" for a plain value; if it is awaitable, {AWAITABLE_ADVICE}'
+    'send a message with free_ask(ref, message); leave out "yield from" for a plain value; '
+    f"if it is awaitable, {AWAITABLE_ADVICE}"
 )
 
 
