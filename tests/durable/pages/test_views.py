@@ -131,7 +131,7 @@ async def test_of_many_attempts_the_first_and_the_last_are_in_sight(web: httpx.A
         ("run?id=export/09", "Checkpoints write 'page-0.csv' write 'page-1.csv'"),
         ("run?id=export/09", "Permits holds one of exports"),
         ("run?id=export/11", "Permits waits for one of exports"),
-        ("run?id=t-101", "A declared failure in Sell, event 3"),
+        ("run?id=t-101", "A declared failure in sell, event 3"),
         ("run?id=t-101", "Traceback Traceback (most recent call last):"),
         ("run?id=nightly", "Children 5 running"),
         ("resume?id=t-101", "Resume is not possible: the run 't-101' has ended as failed"),
