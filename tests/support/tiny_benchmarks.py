@@ -1,4 +1,4 @@
-"""Each benchmark in a tiny size, so that the gate notices a broken one. No figure is judged.
+"""Each benchmark in a tiny size, so that we notice a broken one. No figure is judged.
 
 The benchmarks run in the environment of `make bench-setup`, which has the libraries that they
 compare with. A folder of `COMMANDS` has a test_tiny_benchmarks.py that runs its commands, in a part
@@ -49,8 +49,16 @@ COMMANDS: Final = {
 """What follows `python -m`, by the folder of the test that runs it."""
 
 
+DEAR_COMMANDS: Final = _topics("django replicas on_postgres kafka transactions databases stacks")
+"""Each takes over ten seconds even in its tiny size, so only the campaign runs them."""
+
+
 def each_command_of(folder: str) -> pytest.MarkDecorator:
-    return pytest.mark.parametrize("command", COMMANDS[folder])
+    cases = [
+        pytest.param(command, marks=[pytest.mark.campaign] if command in DEAR_COMMANDS else [])
+        for command in COMMANDS[folder]
+    ]
+    return pytest.mark.parametrize("command", cases)
 
 
 def run(command: str) -> None:
