@@ -47,6 +47,8 @@ EXCEPTIONS: Final = {
         Transfer.account_id Transfer.cents balance billing.Cards.charge billing.charge charge
         checkout docs league_team pay1 pay2 self.balance shop.Order shop.Shop.serve shop.carts.Cart
         steps.extend stock table.column team_id teams test_settings.py wallet.balance
+        Counter.add Device.report Device.silence Seat.hold Subclass.add buy counter.ask ref.add
+        self.silence
     """,
     "of a library that this test cannot import": """
         Agent.run AsyncToSync.executors AwareDatetime BuildContext.is_final ClientResponseError
