@@ -188,8 +188,8 @@ MUTANTS = [
         "losers are not awaited",
         "resources: a nested uninterruptible section does not end the outer section",
         ENGINE + "parallel",
-        "if self.running or self.leaving or self._is_in_turn:",
-        "if self._is_in_turn or (self.decided is None and self.running):",
+        "if self.running or self.leaving:",
+        "if self.decided is None and self.running:",
     ),
     Mutant(
         "results are in order of completion",
@@ -202,8 +202,8 @@ MUTANTS = [
         "the limit of concurrency is ignored",
         "concurrency: gather never runs more programs than its limit",
         ENGINE + "parallel",
-        "if len(self.running) >= self.limit:",
-        "if False:",
+        "while len(self.running) < self.limit:",
+        "while True:",
     ),
     Mutant(
         "the defect of a loser is lost",

@@ -34,6 +34,7 @@ class Draw:
         self._family = family
         self._random = Random(seed)
         self._left = 0  # steps of the present client
+        self.has_chain = False
         self._loops = 0  # around the step that is being drawn
 
     def one_of(self, *values: T) -> T:
@@ -196,10 +197,16 @@ def tell_child_with_waiting_hooks(draw: Draw) -> s.Step:
 
 
 def ask_through_chain(draw: Draw) -> s.Step:
-    """Draw a chain around the nesting limit of direct calls, or one that no stack could hold."""
+    """Draw a chain around the nesting limit of direct calls, or one that no stack could hold.
+
+    A scenario gets only one chain, which is never part of a circle of asks. Links leave no entries
+    in the history, so nothing would guide the search through the countless orders of those.
+    """
+    if draw.has_chain:
+        return ask(draw)
+    draw.has_chain = True
     return s.AskThroughChain(
-        draw.actor(),
-        draw.work(),
+        s.Work(draw.one_of((), (), (s.Sleep(0),), (s.Raise(),)), draw.style()),
         links=draw.one_of(MAX_DEPTH - 1, MAX_DEPTH, 30, 30),
         helpers=draw.one_of(0, 40, 40),
         through_programs=draw.flag(),

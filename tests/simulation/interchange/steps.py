@@ -421,7 +421,6 @@ class Link(Actor[Job]):
 class AskThroughChain(Step):
     """An ask that passes through new actors. Live, each of them may run on its asker's stack."""
 
-    to: str
     work: Work = Work()
     links: int = 1
     helpers: int = 0
@@ -434,7 +433,7 @@ class AskThroughChain(Step):
 
     @override
     def program(self, stage: Stage, name: str) -> AnyProgram:
-        first_link: AnyProgram = pure(self.to).map(stage.refs.__getitem__)
+        first_link: AnyProgram = free_spawn(Worker, name)
         for _ in range(self.links):
             first_link = first_link.bind(self._spawn_link)
         return first_link.bind(lambda link: free_ask(link, job_of(self.work, stage, name)))
