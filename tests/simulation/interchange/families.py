@@ -199,14 +199,14 @@ def tell_child_with_waiting_hooks(draw: Draw) -> s.Step:
 def ask_through_chain(draw: Draw) -> s.Step:
     """Draw a chain around the nesting limit of direct calls, or one that no stack could hold.
 
-    A scenario gets only one chain, which is never part of a circle of asks. Links leave no entries
-    in the history, so nothing would guide the search through the countless orders of those.
+    A scenario gets only one chain, which neither fails nor is part of a circle of asks. Otherwise
+    the search would take hours: its runs double with each link that restarts.
     """
     if draw.has_chain:
         return ask(draw)
     draw.has_chain = True
     return s.AskThroughChain(
-        s.Work(draw.one_of((), (), (s.Sleep(0),), (s.Raise(),)), draw.style()),
+        s.Work(draw.one_of((), (), (s.Sleep(0),)), draw.style()),
         links=draw.one_of(MAX_DEPTH - 1, MAX_DEPTH, 30, 30),
         helpers=draw.one_of(0, 40, 40),
         through_programs=draw.flag(),

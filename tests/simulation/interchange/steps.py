@@ -400,6 +400,8 @@ class Ask(Tell):
 class Link(Actor[Job]):
     """It passes each job on through nested helpers, as with a client class and some decorators."""
 
+    envelopes = False
+
     def __init__(self, following: ActorRef[Any], helpers: int, *, through_programs: bool) -> None:
         self.following = following
         self.helpers = helpers
@@ -407,7 +409,12 @@ class Link(Actor[Job]):
 
     @override
     async def on_receive(self, message: Job) -> object:
-        return await self._ask(message, self.helpers)
+        # These entries guide the search, which may need a deviation for each hop.
+        message.stage.note(message.name, f"reached {self.context.self_ref.path}")
+        try:
+            return await self._ask(message, self.helpers)
+        finally:
+            message.stage.note(message.name, f"left {self.context.self_ref.path}")
 
     async def _ask(self, job: Job, helpers: int) -> object:
         if helpers:
