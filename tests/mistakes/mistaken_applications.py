@@ -135,10 +135,10 @@ APPLICATIONS: Final = [
             "testing/pytest.md", "lights test_lights test_timer test_fuse test_messages test_data"
         ),
         bugs=[
-            Bug("lights.py", "self.on = message.on", "self.on = True"),
-            Bug("lights.py", "self.on = message.on", "self.on = False"),
+            Bug("lights.py", "self.on = on", "self.on = True"),
+            Bug("lights.py", "self.on = on", "self.on = False"),
             Bug("lights.py", "free_sleep(3600)", "free_sleep(60)"),
-            Bug("lights.py", "Switch(False)", "Switch(True)"),
+            Bug("lights.py", "switch(False)", "switch(True)"),
         ],
     ),
     Application(
