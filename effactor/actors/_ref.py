@@ -286,8 +286,9 @@ class ActorRef(Generic[M_contra]):
             options: Headers, priority and the like, or None.
 
         Raises:
-            ActorStopped: If the event loop of the actor's system is closed.
-            EscapedEffect: In a simulation, because it has only one thread.
+            ActorStopped: If the actor's system has shut down, or its event loop is closed.
+            RuntimeError: In a process that was forked after the system had started.
+            EscapedEffect: In a simulation, unless the caller is one of its threads.
         """
         if options is not None:
             check_options("tell_threadsafe", options)
@@ -311,13 +312,15 @@ class ActorRef(Generic[M_contra]):
 
         Returns:
             A `concurrent.futures.Future`; its `result()` waits for the reply. Code on another event
-            loop can use `await asyncio.wrap_future(...)`.
+            loop can use `await asyncio.wrap_future(...)`. In a handler that runs in a thread,
+            `result()` without any timeout is like `await`: it raises `Deadlock` in a cycle of asks,
+            and `asyncio.CancelledError` if the handler is cancelled.
 
         Raises:
             ActorStopped: If the event loop of the actor's system is closed.
             RuntimeError: If it is called on the thread of that event loop, because it would block
-                the loop.
-            EscapedEffect: In a simulation, because it has only one thread.
+                the loop. Also in a process that was forked after the system had started.
+            EscapedEffect: In a simulation, unless the caller is one of its threads.
         """
         if options is not None:
             check_options("ask_threadsafe", options)
@@ -554,7 +557,7 @@ class UnboundVirtual(Unbound):
     def _refuse_thread(self, *_arguments: object, **_options: object) -> Never:
         raise RuntimeError(
             f"the virtual actor {self.path} cannot be started from another thread; write "
-            "asyncio.run_coroutine_threadsafe(system.ask(ref, message), loop), or system.tell"
+            "system.block_on(ref.ask(message)), or the same with ref.tell"
         )
 
     ask_threadsafe = _refuse_thread

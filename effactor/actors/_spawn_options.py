@@ -73,8 +73,9 @@ class SpawnOptions(TypedDict, total=False):
     Attributes:
         mailbox: The mailbox, by default `MemoryMailbox()`.
         middlewares: The middleware, outermost first.
-        dispatcher: Where the actor runs: None for the event loop, `"thread"` for `def` handlers in
-            threads, `"process"` for a child process, or the name of a dispatcher of the system.
+        dispatcher: Where the actor runs: None for the event loop, `"thread"` for `def` handlers and
+            hooks in a thread of its own, `"process"` for a child process, or the name of a
+            dispatcher of the system.
         reentrant: Whether the actor's handlers may overlap without a limit.
         concurrency: The maximum number of overlapping handlers, by default 1.
 

@@ -69,6 +69,7 @@ from effactor_interpreters.runtime.state.loop_checks import check_on_loop
 from effactor_interpreters.runtime.state.replies import EndCallback, ProgramWait, Wait, wait_for
 from effactor_interpreters.runtime.state.runs import acting_as, result_for_caller
 from effactor_interpreters.runtime.state.system import System
+from effactor_interpreters.runtime.state.thread_turn import also_in_threads
 from effactor_interpreters.runtime.turns.current_task import (
     Steps,
     coroutine,
@@ -126,11 +127,15 @@ class ActorCell(Cell):
 
         Return None if the actor's `def` handlers run on the event loop instead.
         """
-        envelope = envelope_of(self.system.current_cell())
-        configuration = None if envelope is None else envelope.cell.configuration
-        if envelope is None or configuration is None or configuration.dispatcher is None:
+        cell = self.system.current_cell()
+        envelope = envelope_of(cell)
+        if cell is None or envelope is None:
             return None
-        return partial(configuration.dispatcher.run, self, envelope, method)
+        configuration = envelope.cell.configuration
+        if configuration is None or configuration.dispatcher is None:
+            return None
+        threads = cell.extras.own_thread or configuration.dispatcher
+        return partial(threads.run, cell, envelope, method)
 
     # ------------------------------------------------------------ asking and telling
 
@@ -317,6 +322,7 @@ class ActorCell(Cell):
         if mode != "graceful" or not stop_idle(self):
             self.stop_nowait(mode, "stop")
 
+    @also_in_threads
     def stop_nowait(self, mode: HowToStop, where: str = "stop_nowait") -> None:
         """Ask the actor to stop. *where* is the calling function's name, for error messages."""
         check_stop_mode(where, mode)

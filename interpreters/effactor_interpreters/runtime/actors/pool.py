@@ -111,6 +111,9 @@ class PoolRouter(Router):
         worker = Worker(self, actor, path, variables, is_first=not self._has_had_a_worker)
         if not self.routees:
             self._adopt_class_of(worker)
+        dispatcher = self.front.settings.props.dispatcher
+        if dispatcher:
+            dispatchers_of(self.front.system).give_own_thread(dispatcher, worker)
         return worker
 
     def _adopt_class_of(self, worker: Worker) -> None:

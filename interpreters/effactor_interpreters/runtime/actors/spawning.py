@@ -236,6 +236,8 @@ def _configure_cell(cell: ConfiguredCell, how: Props, factory: object) -> Config
         # We do not know yet whether the pool's workers need message envelopes. Use envelopes until
         # the first worker has been created.
         configuration.is_bare = False
+    if how.dispatcher and configuration.router is None:
+        dispatchers_of(cell.system).give_own_thread(how.dispatcher, cell)
     return cell
 
 

@@ -2,6 +2,9 @@
 
 Each message is a callback that the system's loop is asked to call. A loop that closes silently
 drops its callbacks, so these objects notice in `__del__` that they were never finished.
+
+If the sender is a handler in a thread, the message is sent in the name of its actor. And if that
+handler blocks for the reply, its actor waits for the reply too, so that deadlock detection sees it.
 """
 
 from __future__ import annotations
@@ -12,13 +15,19 @@ from concurrent.futures import Future
 from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, final
+
+from typing_extensions import override
 
 from effactor._internal.arguments import Duration
-from effactor.actors._errors import ActorStopped
-from effactor_interpreters.runtime.asking.ask import ask_nowait
+from effactor.actors._errors import ActorStopped, Deadlock
+from effactor_interpreters.runtime.asking.ask import PendingAsk, ask_nowait, begin_waiting
 from effactor_interpreters.runtime.asking.asker import ask_seconds
 from effactor_interpreters.runtime.state.held_sends import try_hold
+from effactor_interpreters.runtime.state.loop_checks import check_not_forked
+from effactor_interpreters.runtime.state.replies import Link, Wait, reject, settle, wait_for
+from effactor_interpreters.runtime.state.runs import acting_as
+from effactor_interpreters.runtime.state.thread_turn import turn_of_thread
 from effactor_interpreters.runtime.turns.current_task import running_loop
 
 if TYPE_CHECKING:
@@ -26,6 +35,7 @@ if TYPE_CHECKING:
 
     from effactor.actors._envelope import SendOptions
     from effactor_interpreters.runtime.state.cell import Cell
+    from effactor_interpreters.runtime.state.system import System
 
 _LOOP_CLOSED: Final = "cannot be reached: the event loop of its system is closed"
 
@@ -34,10 +44,13 @@ def tell_from_thread(cell: Cell, message: object, options: SendOptions | None = 
     """Send a message from any thread, by scheduling the tell on the system's event loop.
 
     Raises:
-        ActorStopped: If the system's event loop is closed.
+        ActorStopped: If the system has shut down, or its event loop is closed.
     """
     if try_hold(cell, message, options):
         return
+    if cell.system.is_closed:
+        # The process may be exiting. Then the event loop would never record a dead letter.
+        raise ActorStopped(cell.full_path, message, "cannot be reached: its system has shut down")
     _call_on_actor_loop(cell, "tell_threadsafe", message, _TellFromThread(cell, message, options))
 
 
@@ -59,13 +72,70 @@ def ask_from_thread(
             "would block its reply; write await ref.ask(...)"
         )
     # Validate the timeout now, so that any error is raised in the caller's thread.
-    ask_seconds(cell.system, timeout, "ask_threadsafe")
+    seconds = ask_seconds(cell.system, timeout, "ask_threadsafe")
     asking = _AskFromThread(cell, message, timeout, options)
+    if seconds is None:
+        asking.future_for_thread.ask_without_timeout = weakref.ref(asking)
     asking.future_for_thread.add_done_callback(
         partial(_forward_cancellation, cell, weakref.ref(asking))
     )
     _call_on_actor_loop(cell, "ask_threadsafe", message, asking)
     return asking.future_for_thread
+
+
+@final
+class _FutureForThread(Future[Any]):
+    """The future that `ask_threadsafe` returns. A handler that blocks on it may close a cycle."""
+
+    ask_without_timeout: weakref.ref[_AskFromThread] | None = None
+
+    @override
+    def result(self, timeout: float | None = None) -> Any:
+        self._wait_as_actor(timeout)
+        return super().result(timeout)
+
+    @override
+    def exception(self, timeout: float | None = None) -> BaseException | None:
+        self._wait_as_actor(timeout)
+        return super().exception(timeout)
+
+    def _wait_as_actor(self, timeout: float | None) -> None:
+        """In a handler's thread, let the actor wait for a reply that nothing else would replace."""
+        asking = self.ask_without_timeout
+        turn = turn_of_thread()
+        if turn is None or asking is None or timeout is not None or self.done():
+            return
+        try:
+            turn.wait_for(partial(_wait_for_reply, turn.cell.system, asking))
+        except asyncio.CancelledError:
+            self.cancel()
+            raise
+
+
+@final
+class _WaitForFuture(Wait):
+    """An actor's wait for an ask that is answered through the future *reply*."""
+
+    __slots__ = ("_reply", "_world")
+
+    def __init__(self, target: Cell, message: object, reply: asyncio.Future[object]) -> None:
+        super().__init__(target, message)
+        self._reply = reply
+        self._world = target.system.world
+        reply.add_done_callback(lambda _: settle(self))
+
+    @override
+    def link(self) -> Link | None:
+        is_answered = self._reply.done() or self._world.is_reply_in_transit(self._reply)
+        return None if is_answered else super().link()
+
+
+async def _wait_for_reply(system: System, asking: weakref.ref[_AskFromThread]) -> None:
+    """Wait until an ask has its outcome. If the wait would be a deadlock, that is the outcome."""
+    ask = asking()
+    asker = system.current_cell()
+    if ask is not None and asker is not None:
+        await ask.wait_as(asker)
 
 
 @dataclass(eq=False, repr=False, slots=True)
@@ -105,7 +175,7 @@ class _AskFromThread:
     _message: object
     _timeout: Duration | None
     _options: SendOptions | None
-    future_for_thread: Future[Any] = field(default_factory=Future[Any])
+    future_for_thread: _FutureForThread = field(default_factory=_FutureForThread)
     # A weak reference to the reply's future. If the loop closes early, this object must be freed,
     # because its `__del__` wakes the waiting thread. So nothing may keep it alive in that case.
     # `future_for_thread` refers to this object weakly for the same reason.
@@ -127,6 +197,24 @@ class _AskFromThread:
         future.add_done_callback(self._replied)
         if self.future_for_thread.cancelled():
             future.cancel()  # the other thread cancelled the ask while we were sending it
+
+    async def wait_as(self, asker: Cell) -> None:
+        """Wait for the outcome in a handler of *asker*. This runs on that actor's event loop."""
+        target = self._cell
+        if self.reply is None or target.system.loop is not asker.system.loop:
+            return
+        reply = self.reply()
+        if reply is None:
+            return
+        wait = _WaitForFuture(target, self._message, reply)
+        if wait.link() is None:
+            return
+        try:
+            begin_waiting(target, PendingAsk(wait), self._message, None, asker)
+            await wait_for(wait)
+        except Deadlock as deadlock:
+            reject(reply, deadlock)
+            target.system.world.on_ask_cancelled(target)
 
     def _replied(self, reply: asyncio.Future[object]) -> None:
         if reply.cancelled():
@@ -175,7 +263,16 @@ def _forward_cancellation(
 def _call_on_actor_loop(
     cell: Cell, what: str, message: object, function: Callable[[], None]
 ) -> None:
+    check_not_forked(cell.system, what)
+    turn = turn_of_thread()
+    if turn is not None and turn.cell.system is cell.system:
+        function = partial(_call_as, turn.cell, function)
     try:
         cell.system.world.from_thread(what, function)
     except RuntimeError as error:
         raise ActorStopped(cell.full_path, message, _LOOP_CLOSED) from error
+
+
+def _call_as(sender: Cell, function: Callable[[], None]) -> None:
+    with acting_as(sender):
+        function()

@@ -1,17 +1,22 @@
 """Dispatchers: the thread pools and host processes that run blocking handlers.
 
-An actor still handles one message at a time: its cell waits until the thread has ended. It waits
-even if the handler is cancelled, because a thread cannot be cancelled.
+With `dispatcher="thread"`, an actor has a thread of its own from its spawn to its stop. So actors
+that block for each other's replies can never use up a pool, and what a hook opens can be used by
+each handler. Named dispatchers share their threads, and so do handlers that overlap.
+
+Invariants:
+
+* An actor still handles one message at a time: its cell waits until the thread has returned. It
+  waits even if the handler is cancelled, because a thread cannot be cancelled. See `ThreadTurn`.
+* The size of a pool never depends on the machine, so the simulator meets the same limits.
 """
 
 from __future__ import annotations
 
 import itertools
-from asyncio import AbstractEventLoop, CancelledError
+import sys
 from collections.abc import Mapping
-from concurrent.futures import Executor, Future, ThreadPoolExecutor
-from contextlib import suppress
-from contextvars import Context, ContextVar, copy_context
+from concurrent.futures import Executor, ThreadPoolExecutor
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
@@ -23,10 +28,10 @@ from effactor._internal.quoting import quoted
 from effactor.actors._behavior import NoGuardHolds
 from effactor.actors._pool import Pool, PoolFront
 from effactor.actors._spawn_options import DEFAULT, Props
+from effactor_interpreters.runtime.handling.daemon_threads import DaemonThreads
 from effactor_interpreters.runtime.state.hosts import Hosts, Placement
 from effactor_interpreters.runtime.state.parts import Part
-from effactor_interpreters.runtime.state.replies import Reply, settle
-from effactor_interpreters.runtime.turns.current_task import Steps, coroutine
+from effactor_interpreters.runtime.state.thread_turn import ThreadTurn
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -42,57 +47,51 @@ PROCESS: Final = "process"
 FREE_THREAD: Final = "free_thread"
 """The key in `ActorSystem(dispatchers=...)` that configures the pool for `free_thread`."""
 
-
-_SIMULATED_THREADS: Final = 32
-"""The default pool size in a simulation, fixed so that results do not depend on the machine. It
-equals the largest default size of `ThreadPoolExecutor`.
+_STARTS_THREADS_AT_EXIT: Final = sys.version_info[:2] != (3, 12)
+"""Whether the functions of `atexit` can start threads. We need this while we support Python 3.12:
+https://github.com/python/cpython/issues/113964
 """
-
-handled_in_thread: ContextVar[MessageEnvelope | None] = ContextVar(
-    "effactor_handled_in_thread", default=None
-)
-"""The envelope of the message that this thread handles.
-
-A dispatcher sets it around a handler. `context.message` reads it, and so does the simulator, to
-refuse a `tell_nowait` from that thread.
-"""
-
-
-def context_without_thread_envelope() -> Context | None:
-    """Return a copy of the current context with `handled_in_thread` cleared.
-
-    Use it for work that a threaded handler passes to the event loop. Return None if the variable is
-    not set anyway.
-    """
-    if handled_in_thread.get() is None:
-        return None
-    context = copy_context()
-    context.run(handled_in_thread.set, None)
-    return context
 
 
 class Dispatcher:
-    """A pool of threads for the handlers of some actors, or for `free_thread`."""
+    """The threads for the handlers of one or more actors, or for `free_thread`."""
 
-    def __init__(self, name: str, pool: int | Executor | None) -> None:
-        """*pool* is an executor, a maximum number of threads, or None for Python's default."""
+    def __init__(self, name: str, pool: int | Executor) -> None:
+        """*pool* is the user's executor, or a maximum number of threads."""
         self.name: str = name  # the name to pass to `spawn(dispatcher=...)`
         self._pool = pool
         self._own_executor: Executor | None = None
 
     @property
     def size(self) -> int | None:
-        """The maximum number of threads, or None if Python or the user's executor decides."""
+        """The maximum number of threads, or None if the user's executor decides."""
         return self._pool if isinstance(self._pool, int) else None
 
-    def executor(self, default_size: int | None = None) -> Executor:
+    @property
+    def has_daemon_threads(self) -> bool:
+        """Whether the process exits without waiting for the threads."""
+        return isinstance(self._own_executor, DaemonThreads)
+
+    def executor(self) -> Executor:
         """Return the executor, creating it on first use."""
         if isinstance(self._pool, Executor):
             return self._pool
         if self._own_executor is None:
-            size = self._pool or default_size
-            self._own_executor = ThreadPoolExecutor(size, f"effactor-{self.name}")
+            self._own_executor = ThreadPoolExecutor(self._pool, f"effactor-{self.name}")
         return self._own_executor
+
+    def use_daemon_threads(self, *, starts_one: bool, suffix: str = "") -> None:
+        """Run all calls in `DaemonThreads`, unless the user has supplied the executor.
+
+        Args:
+            starts_one: Whether to start a thread now, and not only for the first call.
+            suffix: The end of the threads' name.
+        """
+        if isinstance(self._pool, int):
+            threads = DaemonThreads(self._pool, f"effactor-{self.name}{suffix}")
+            self._own_executor = threads
+            if starts_one:
+                threads.start_thread()
 
     def end(self) -> None:
         """Shut the executor down, unless the user supplied it."""
@@ -104,63 +103,47 @@ class Dispatcher:
         self, cell: Cell, envelope: MessageEnvelope, handler: Callable[..., Any], message: object
     ) -> Any:
         """Run a handler in a thread, and return what it returns."""
-        # Give the thread a copy of the actor's `contextvars` context. The event loop may need the
-        # original meanwhile, and two threads cannot enter the same context.
-        variables = copy_context()
-        variables.run(handled_in_thread.set, envelope)
-        system = cell.system
-        executor = self.executor(_SIMULATED_THREADS if system.world.is_simulated else None)
-        running = executor.submit(variables.run, handler, cell.actor, message)
-        cell.extras.thread = running
         try:
-            await self._wait(cell, running)
-        finally:
-            cell.extras.thread = None
-            # Decide whether an unfinished thread is worth an error in the log. In production, it
-            # always is. A simulation ends its threads itself, after a crash and at the end of the
-            # run. So in a simulation, we log only if the shutdown has timed out.
-            is_left_running = system.out_of_time or not system.world.is_simulated
-            if is_left_running and not running.done():
-                system.log.error(
-                    "a handler of %s still runs in a thread of the dispatcher %r, and a "
-                    "thread cannot be cancelled",
-                    cell.full_path,
-                    self.name,
-                )
-        try:
-            return running.result()
+            return await self._run(
+                ThreadTurn(cell, envelope), partial(handler, cell.actor, message)
+            )
         except NoGuardHolds:
             raise envelope.unhandled(cell) from None
 
-    @coroutine
-    def _wait(self, cell: Cell, running: Future[Any]) -> Steps[None]:
-        """Wait for the thread. A cancellation is postponed until the thread has finished.
+    async def run_hook(self, cell: Cell, hook: Callable[[], object]) -> object:
+        """Run a hook in a thread, and return what it returns."""
+        turn = ThreadTurn(cell, None)
+        result = await self._run(turn, hook)
+        turn.keep_variables()  # as after a hook on the event loop
+        return result
 
-        We stop waiting early only if the thread has not started or the shutdown deadline has
-        passed.
-        """
-        cancellation: CancelledError | None = None
-        loop = cell.system.loop
-        # Always suspend once, even if the thread has already finished. That matches the simulator,
-        # where a thread never finishes this early.
-        while True:
-            waiting = loop.create_future()
-            running.add_done_callback(partial(_wake, loop, waiting))
-            try:
-                yield from waiting
-            except CancelledError as error:
-                cancellation = error
-                if running.cancel() or cell.system.out_of_time:
-                    break  # the thread has not started, or the shutdown deadline has passed
-            if running.done():
-                break
-        if cancellation is not None:
-            raise cancellation
+    async def _run(self, turn: ThreadTurn, function: Callable[[], object]) -> object:
+        cell = turn.cell
+        turn.future = self.executor().submit(turn.run, function)
+        cell.extras.thread_turn = turn
+        try:
+            await turn.serve()
+        finally:
+            cell.extras.thread_turn = None
+            if not turn.future.done() and not turn.future.cancel():
+                self._log_abandoned(turn)
+            turn.end()
+        return turn.future.result()
 
-
-def _wake(loop: AbstractEventLoop, waiting: Reply, _running: Future[Any]) -> None:
-    with suppress(RuntimeError):  # the loop is closed, so no task waits any more
-        loop.call_soon_threadsafe(settle, waiting)
+    def _log_abandoned(self, turn: ThreadTurn) -> None:
+        system = turn.cell.system
+        # A simulation ends its threads itself, after a crash and at the end of the run. So there we
+        # log only if the shutdown has timed out.
+        if system.world.is_simulated and not system.out_of_time:
+            return
+        text = (
+            "a %s of %s still runs in a thread of the dispatcher %r, and a thread cannot be "
+            "cancelled"
+        )
+        if self.has_daemon_threads:
+            text += "; if the process exits first, the thread dies without its finally blocks"
+        what = "hook" if turn.envelope is None else "handler"
+        system.log.error(text, what, turn.cell.full_path, self.name)
 
 
 def dispatchers_of(system: System) -> Dispatchers:
@@ -178,7 +161,9 @@ class Dispatchers(Part):
         Raises:
             TypeError: If *pools* does not map names to thread counts, executors or hosts.
         """
-        self._thread_pools: dict[str, Dispatcher] = {THREAD: Dispatcher(THREAD, None)}
+        # Unless the user replaces this pool, it serves only the actors whose handlers overlap.
+        self._default_pool = Dispatcher(THREAD, default_threads)
+        self._thread_pools: dict[str, Dispatcher] = {THREAD: self._default_pool}
         self.for_free_thread: Dispatcher = Dispatcher(FREE_THREAD, default_threads)
         # None means the default `ProcessHosts`.
         self.hosts: dict[str, Hosts | None] = {PROCESS: None}
@@ -273,6 +258,33 @@ class Dispatchers(Part):
                 "as `def`, or leave out dispatcher"
             )
         return dispatcher
+
+    def give_own_thread(self, name: str, cell: Cell) -> None:
+        """Start a thread for an actor that handles one message at a time, if *name* calls for it.
+
+        Raises:
+            RuntimeError: If the thread cannot be started.
+        """
+        is_replaced = THREAD in self.hosts or self._thread_pools[THREAD] is not self._default_pool
+        if name != THREAD or is_replaced:
+            return
+        thread = Dispatcher(THREAD, 1)
+        # The simulator takes over each `ThreadPoolExecutor`, and keeps its one thread too.
+        if not cell.system.world.is_simulated:
+            try:
+                thread.use_daemon_threads(starts_one=True, suffix=cell.ref.path)
+            except RuntimeError as error:
+                raise RuntimeError(
+                    f'spawn: {cell.full_path} has dispatcher="thread", but its thread cannot be '
+                    f"started ({error}); to let all such actors share a bounded number of threads, "
+                    'write ActorSystem(dispatchers={"thread": 8})'
+                ) from error
+        cell.extras.own_thread = thread
+
+    def use_daemon_threads(self) -> None:
+        """Prepare the shared pools for a shutdown that runs while the process exits."""
+        for dispatcher in (*self._thread_pools.values(), self.for_free_thread):
+            dispatcher.use_daemon_threads(starts_one=not _STARTS_THREADS_AT_EXIT)
 
     @override
     def on_closed(self) -> None:

@@ -54,7 +54,8 @@ def call_handler(
     if kind in behavior.plain:
         configuration = envelope.cell.configuration
         if configuration is not None and configuration.dispatcher is not None:
-            return configuration.dispatcher.run(cell, envelope, handler, message)
+            threads = cell.extras.own_thread or configuration.dispatcher
+            return threads.run(cell, envelope, handler, message)
     try:
         return handler(cell.actor, message)
     except NoGuardHolds:

@@ -12,7 +12,8 @@ Rejected:
 
 * The loop's default executor. It has 6 threads on two cores, and name lookups wait for them.
 * A thread for each call. Stripe's client keeps a connection for each thread.
-* Daemon threads. The exit of Python would stop a function at any line, without its `finally`.
+* Daemon threads. The exit of Python would stop a function at any line, without its `finally`. Only
+  a system that `block_on` has started uses them, because it shuts down while the process exits.
 """
 
 from __future__ import annotations
@@ -59,6 +60,7 @@ class ThreadCalls(Part):
         self._log = system.log
         self._world = system.world
         self._dispatcher = dispatchers_of(system).for_free_thread
+        self._has_daemon_threads = self._dispatcher.has_daemon_threads
         # Other threads remove entries from this dict, so copy it before iterating.
         self._unfinished: dict[Future[_Outcome], str] = {}  # the values are function names
         self._has_been_full = False
@@ -128,15 +130,19 @@ class ThreadCalls(Part):
 
     @override
     def on_closed(self) -> None:
-        """Warn about functions that are still running, because they delay the process's exit."""
+        """Warn about functions that are still running, because the process's exit affects them."""
         names = self._names_of_unfinished()
-        if names:
-            self._log.warning(
-                "free_thread: the system has shut down, but threads still run %s; a thread cannot "
-                "be cancelled, and Python waits for it before it exits, so give the client a "
-                "timeout of its own",
-                names,
-            )
+        if not names:
+            return
+        at_exit = "Python waits for it before it exits"
+        if self._has_daemon_threads:
+            at_exit = "it dies without its finally blocks if the process exits first"
+        self._log.warning(
+            "free_thread: the system has shut down, but threads still run %s; a thread cannot be "
+            "cancelled, and %s, so give the client a timeout of its own",
+            names,
+            at_exit,
+        )
 
 
 def _described(name: str) -> str:

@@ -66,7 +66,7 @@ def _end_grace_period(cell: Cell, driver: Driver) -> None:
     if why is None or cell.driver is not driver:
         return
     text = "a handler of %s still runs%s %g s after it was cancelled (the actor %s); %s"
-    if extras.thread is not None and not extras.thread.done():
+    if extras.thread_turn is not None and not extras.thread_turn.future.done():
         consequence = "a thread cannot be cancelled, so the actor waits for it"
         cell.system.log.error(text, cell.full_path, " in a thread", GRACE_PERIOD, why, consequence)
         return

@@ -25,6 +25,7 @@ from effactor_interpreters.runtime.lifecycle.start_and_stop import (
     middlewares_of,
     new_instance,
     restore,
+    run_hook,
     run_last_hook,
     stop_children,
 )
@@ -130,8 +131,8 @@ def _begin_instance(cell: Cell, error: BaseException) -> Steps[BaseException | N
         yield from restore(cell)
         if cell.own_router is not None:
             yield from cell.own_router.begin()
-        yield from cell.finish(cell.actor.on_restart(error))
-        yield from cell.finish(cell.actor.on_started())
+        yield from run_hook(cell, "on_restart", error)
+        yield from run_hook(cell, "on_started")
     except BaseException as failure:
         if is_fatal(cell, failure):
             raise

@@ -10,6 +10,7 @@ An actor:
 * `restart_limit`: counts restarts against `max_restarts` and its window; the delay of the back-off
 * `mailbox`: system messages come first; senders that wait for room; removes cancelled and expired
   asks; the mailbox of an actor that has stopped
+* `thread_turn`: lets a handler in a thread hand work to its actor on the event loop
 * `stash`: stashed messages, and where `stash` is refused
 
 A message:
@@ -30,7 +31,7 @@ A system:
 * `runs`: the owner of a program's fibers, which is an actor or a `run_free` call
 * `timers`: the timers that are set, so that they end with their actor; cancels their messages
 * `system_names`, `owning_systems`: default names; the systems to which the running code belongs
-* `loop_checks`: the errors for a call from another thread or event loop
+* `loop_checks`: the errors for a call from another thread, event loop or process
 * `hosts`, `packets`: what an engine of hosts implements; pickles whose large buffers are not copied
 * `stream_observer`: what stream agents tell the simulator, and what they ask it
 * `replicas`: what a simulation needs to kill or pause the process of a `Durable`

@@ -14,15 +14,15 @@ from effactor_interpreters.runtime.state.children import ChildrenSnapshot
 
 if TYPE_CHECKING:
     from collections.abc import Callable
-    from concurrent.futures import Future
 
     from effactor.actors._ref import ActorRef
     from effactor_interpreters.runtime.state.cell import Cell
-    from effactor_interpreters.runtime.state.configuration import Configuration
+    from effactor_interpreters.runtime.state.configuration import Configuration, ThreadRunner
     from effactor_interpreters.runtime.state.envelope import MessageEnvelope
     from effactor_interpreters.runtime.state.replies import Reply, Wait
     from effactor_interpreters.runtime.state.restart_limit import Restarts
     from effactor_interpreters.runtime.state.system_messages import DeathNotice
+    from effactor_interpreters.runtime.state.thread_turn import ThreadTurn
 
 
 # pyright cannot infer the type of `field(default_factory=dict)`. We can turn this check back on
@@ -38,6 +38,7 @@ class CellExtras:
     # Settings.
     configuration: Configuration | None = None  # non-default settings, such as middleware
     factory: Callable[[], object] | None = None  # creates instances; None means call the class
+    own_thread: ThreadRunner | None = None  # if set, runs the `def` handlers and hooks
     ephemeral: bool = False  # true if the actor lives for only one ask; it is never restarted
     # True if this actor and all older actors already use message envelopes, as event listeners
     # require. When another listener is added, we need not visit these actors again.
@@ -56,7 +57,7 @@ class CellExtras:
 
     # Messages.
     envelope: MessageEnvelope | None = None  # the envelope of the message being handled
-    thread: Future[Any] | None = None  # the thread call that the current handler is waiting for
+    thread_turn: ThreadTurn | None = None  # set while a handler or hook runs in a thread
     stashed: list[object] = field(default_factory=list)  # mailbox items, in order of arrival
     # How many asks were cancelled since we last purged the mailbox of cancelled asks.
     cancelled_asks: int = 0
@@ -130,6 +131,7 @@ class CellExtras:
             or self.watchers
             or self.watching
             or self.configuration is not None
+            or self.own_thread is not None
             or self.stops_gracefully
         )
 

@@ -180,6 +180,12 @@ class ThreadRunner(Protocol):
     ) -> Any:
         """Run a handler in a thread, and return what it returns."""
 
+    async def run_hook(self, cell: Cell, hook: Callable[[], object]) -> object:
+        """Run a hook in a thread, and return what it returns."""
+
+    def end(self) -> None:
+        """End the threads."""
+
 
 class StoredState(Protocol):
     """The state of a persistent actor in its store. See `Persistence`."""

@@ -17,8 +17,8 @@ def wrong_thread_or_loop_error(who: str, what: str = "") -> RuntimeError:
     return RuntimeError(
         f"{where}{who} runs on another event loop; in this thread, call "
         "ref.tell_threadsafe(message) or ref.ask_threadsafe(message), and "
-        "asyncio.run_coroutine_threadsafe(coroutine, loop) for everything else; a handler in a "
-        "thread can also return a program or a coroutine, which then runs on the event loop"
+        "system.block_on(coroutine) for everything else; a handler in a thread can also return a "
+        "program or a coroutine, which then runs on the event loop"
     )
 
 
@@ -32,12 +32,22 @@ def check_on_loop(system: System, what: str) -> None:
         raise wrong_thread_or_loop_error(f"the actor system {system.name!r}", what)
 
 
+def check_not_forked(system: System, what: str) -> None:
+    """Raise RuntimeError in a forked process, where a call to the event loop would never run."""
+    if system.is_forked:
+        raise RuntimeError(
+            f"{what}: the actor system {system.name!r} had started before this process was forked, "
+            "and a fork copies none of its threads; start a system in each process, for example by "
+            "running gunicorn without --preload"
+        )
+
+
 def no_loop_message(system: System) -> str:
     """Return the error message for using *system* in a thread without a running event loop."""
     if system.loop is None:
         return (
             f"the actor system {system.name!r} needs a running event loop; use it in a "
-            "coroutine, such as the one that asyncio.run runs"
+            "coroutine, such as the one that asyncio.run runs, or call system.block_on(...)"
         )
     if system.loop.is_closed():
         return wrong_loop_message(system)

@@ -27,7 +27,7 @@ from effactor_interpreters.runtime.state.step_hooks import StepHooks
 if TYPE_CHECKING:
     import asyncio
     from collections import deque
-    from collections.abc import Callable, Mapping, Sequence
+    from collections.abc import Callable, Coroutine, Mapping, Sequence
     from contextlib import AbstractContextManager
     from datetime import datetime
     from random import Random
@@ -132,6 +132,12 @@ class Scheduling(Protocol):
             RuntimeError: If the loop is closed.
         """
         ...
+
+    def runner_of_test(self) -> Callable[[Coroutine[Any, Any, Any]], Any] | None:
+        """If the caller is a test that drives the event loop itself, return a way to do so.
+
+        The returned function runs the loop until a coroutine has ended, and returns its result.
+        """
 
 
 class MessageRoute(Protocol):

@@ -6,6 +6,8 @@ Systems:
 * `assembly`: builds a system from a live or simulated world and the matching parts
 * `current_system`: finds the system for code that does not name one, such as a virtual ref
 * `private_system`: the system behind `actor.start()`, which ends with its actor
+* `block_on`: `system.block_on`, and the shutdown at exit of a system that it has started
+* `loop_thread`: an event loop in a thread, for callers that are not asynchronous
 * `deleting`: `delete_state`, which removes a persistent actor from its store
 * `event_stream`: `system.events`, with its listeners, and iterators that miss events when they are
   full

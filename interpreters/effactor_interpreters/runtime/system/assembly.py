@@ -13,6 +13,8 @@ from effactor_interpreters.runtime.persistence.encoding import Encoding
 from effactor_interpreters.runtime.persistence.persistent_classes import PersistentActors
 from effactor_interpreters.runtime.persistence.stores import Stores
 from effactor_interpreters.runtime.state.system import System, Wiring
+from effactor_interpreters.runtime.system import loop_thread
+from effactor_interpreters.runtime.system.block_on import OwnLoop
 from effactor_interpreters.runtime.system.context import CellContext
 from effactor_interpreters.runtime.system.event_stream import Events
 from effactor_interpreters.runtime.system.operations import OPERATIONS, REACTIONS
@@ -43,7 +45,7 @@ def default_world(*, inline: bool = True) -> World:
 
     If *inline* is false, every ask is queued instead of calling its handler directly.
     """
-    running = running_loop()
+    running = running_loop() or loop_thread.simulated_loop()  # a simulated thread runs no loop
     simulated: World | None = getattr(running, "effactor_world", None)
     if simulated is not None:
         return simulated
@@ -65,6 +67,8 @@ def attach_standard_parts(
     Each part imports its implementation lazily, because most systems use no store and no topics.
     """
     parts = system.parts
+    # Parts finish in reverse order. The process must not exit before all others have finished.
+    parts.attach(OwnLoop(system))
     parts.attach(Encoding(codec, renames))
     parts.attach(Stores(system.world, store))
     outbox = OutboxRelays(system)

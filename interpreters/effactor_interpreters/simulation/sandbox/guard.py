@@ -36,7 +36,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, NoReturn
 
 from effactor._internal.private_names import PYTHON, Defined, PrivateNames
 from effactor_interpreters.fibers.user_code import is_stdlib_or_effactor
-from effactor_interpreters.runtime.interface import blocking
+from effactor_interpreters.runtime.system import loop_thread
 from effactor_interpreters.simulation.internals.asyncio_internals import (
     check_asyncio,
     patch_locks,
@@ -229,7 +229,7 @@ def _install(patches: Patches) -> None:
     pools.install(patches)
     started_threads.install(patches)
     # Make effactor's blocking clients use the simulated loop instead of starting their own.
-    patches.put(blocking, "simulated_loop", current_loop.get)
+    patches.put(loop_thread, "simulated_loop", current_loop.get)
     io_of_bodies.install(patches)
     # Python calls this function whenever it imports a module that is not loaded yet.
     loads = sys.modules["_frozen_importlib"], "_find_and_load_unlocked"

@@ -23,7 +23,7 @@ from socket import getaddrinfo, getnameinfo
 from typing import TYPE_CHECKING, Any, Final, NoReturn
 
 from effactor._internal.private_names import PYTHON, PrivateNames, Used
-from effactor_interpreters.runtime.handling import dispatchers
+from effactor_interpreters.runtime.state import thread_turn
 from effactor_interpreters.simulation.internals.patches import Patches
 from effactor_interpreters.simulation.sandbox.threads import started_threads
 from effactor_interpreters.simulation.sandbox.threads.calls import SimulatedPool, ThreadWait
@@ -51,7 +51,7 @@ _FUTURES: Final = PrivateNames(
 )
 
 
-_WAKING_MODULES: Final = frozenset(("asyncio.futures", dispatchers.__name__))
+_WAKING_MODULES: Final = frozenset(("asyncio.futures", thread_turn.__name__))
 """The modules whose done callbacks do nothing but wake the event loop."""
 
 _DEFAULT_WORKERS: Final = 32

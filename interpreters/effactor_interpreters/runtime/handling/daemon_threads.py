@@ -1,0 +1,107 @@
+"""`DaemonThreads`: an executor that still works while the process exits, and never delays the exit.
+
+`ThreadPoolExecutor` does neither. Before Python calls the functions of `atexit`, it waits for all
+threads of these executors, and makes them refuse further work. So a graceful shutdown at exit could
+run no handler, and a handler that hangs would keep the process alive. See `_python_exit` in:
+https://github.com/python/cpython/blob/v3.11.17/Lib/concurrent/futures/thread.py
+
+Invariant: a thread ends only with its executor, and not while it is idle. Otherwise an object that
+belongs to one thread, such as a `sqlite3` connection, would break at a random moment.
+"""
+
+from __future__ import annotations
+
+import weakref
+from concurrent.futures import Executor, Future
+from contextvars import Context
+from functools import partial
+from queue import SimpleQueue
+from threading import Thread
+from typing import TYPE_CHECKING, Any, NamedTuple, ParamSpec, TypeVar, final
+
+from typing_extensions import override
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+A = TypeVar("A")
+P = ParamSpec("P")
+
+
+class _Job(NamedTuple):
+    future: Future[Any]
+    function: Callable[[], object]
+
+
+@final
+class DaemonThreads(Executor):
+    """Up to *size* threads that are called *name*. Only one thread may submit jobs to them."""
+
+    def __init__(self, size: int, name: str) -> None:
+        self._size = size
+        self._name = name
+        self._started = 0
+        self._jobs: SimpleQueue[_Job | None] = SimpleQueue()  # None ends the threads
+        self._unfinished: set[Future[Any]] = set()
+        # The threads do not refer to this object. So they also end if its system is abandoned.
+        self._end_threads = weakref.finalize(self, self._jobs.put, None)
+        self._end_threads.atexit = False
+
+    def start_thread(self) -> None:
+        """Start one more thread.
+
+        Raises:
+            RuntimeError: If the operating system or Python refuses.
+        """
+        # Use an empty context. Since Python 3.14, the thread could inherit the caller's variables.
+        work = partial(Context().run, _work, self._jobs, self._unfinished)
+        Thread(target=work, name=self._name, daemon=True).start()
+        self._started += 1
+
+    @override
+    def submit(self, fn: Callable[P, A], /, *args: P.args, **kwargs: P.kwargs) -> Future[A]:
+        are_all_busy = len(self._unfinished) >= self._started
+        if are_all_busy and self._started < self._size:
+            try:
+                self.start_thread()
+            except RuntimeError:
+                if not self._started:
+                    raise
+                # The job waits for one of the threads that we already have.
+        future: Future[A] = Future()
+        self._unfinished.add(future)
+        self._jobs.put(_Job(future, partial(fn, *args, **kwargs)))
+        return future
+
+    @override
+    def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:
+        """End the threads after their jobs. This never waits, whatever *wait* says."""
+        if cancel_futures:
+            for future in self._unfinished.copy():
+                future.cancel()
+        self._end_threads()
+
+
+def _work(jobs: SimpleQueue[_Job | None], unfinished: set[Future[Any]]) -> None:
+    while (job := jobs.get()) is not None:
+        _run(job, unfinished)
+        del job  # an idle thread must not keep the last message and its reply alive
+    jobs.put(None)  # for the next thread
+
+
+def _run(job: _Job, unfinished: set[Future[Any]]) -> None:
+    future = job.future
+    if not future.set_running_or_notify_cancel():
+        unfinished.remove(future)
+        return
+    try:
+        try:
+            result = job.function()
+        finally:
+            # Count as free before anybody learns the outcome, or the next job would get a new
+            # thread.
+            unfinished.remove(future)
+    except BaseException as error:
+        future.set_exception(error)
+    else:
+        future.set_result(result)

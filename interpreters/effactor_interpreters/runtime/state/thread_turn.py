@@ -1,0 +1,254 @@
+"""`ThreadTurn`: one call of a handler or hook in a thread, and its way back to the event loop.
+
+While the thread runs, the actor's turn on the event loop is suspended. So the thread can hand work
+to that turn, which does it as an `async def` handler would: with the same sender, the same
+envelope, and the same check for deadlocks. The thread blocks until the work is done.
+
+Python cannot cancel a thread. So a cancellation of the handler reaches the thread only while the
+thread waits for the turn, or when it next does so. If it never does, the turn raises the
+cancellation after the thread's function has returned.
+
+Invariants:
+
+* Work that the thread hands over is done after the messages that it has already sent, because both
+  reach the event loop through `World.from_thread`.
+* Once the turn is over, the thread no longer waits for it, even if the event loop has closed.
+
+Rejected: a lock around the actor's timers, watches and stash. Each ordinary actor would pay for it.
+"""
+
+from __future__ import annotations
+
+from asyncio import CancelledError
+from concurrent.futures import Future
+from contextlib import suppress
+from contextvars import Context, ContextVar, copy_context
+from functools import partial, wraps
+from threading import get_ident
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, ParamSpec, TypeVar, final
+
+from effactor.actors._errors import ActorStopped
+from effactor_interpreters.fibers.context_variables import UNSET, Carried, using_values
+from effactor_interpreters.runtime.state.replies import Reply, settle
+from effactor_interpreters.runtime.turns.current_task import Steps, coroutine
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
+    from effactor_interpreters.runtime.state.cell import Cell
+    from effactor_interpreters.runtime.state.envelope import MessageEnvelope
+
+A = TypeVar("A")
+P = ParamSpec("P")
+
+_CURRENT_TURN: Final[ContextVar[ThreadTurn | None]] = ContextVar(
+    "effactor_thread_turn", default=None
+)
+"""The turn for which the running code works. Only the context of its thread has it."""
+
+
+class _Request(NamedTuple):
+    """Work that a thread has handed to its turn."""
+
+    function: Callable[[], Any]
+    is_awaited: bool  # whether the result of the function must be awaited
+    values: Carried  # the context variables that the thread has set
+    answer: Future[Any]
+
+
+@final
+class ThreadTurn:
+    """Connects the thread that runs a handler or hook with the actor that waits for it.
+
+    Attributes:
+        cell: The actor, or the worker of a pool, or the cell of one overlapping handler.
+        envelope: The message that is being handled. None in a hook.
+        thread: The id of the thread, while it runs the function. Otherwise None.
+        future: The executor's future for the function. The dispatcher sets it.
+    """
+
+    future: Future[Any]
+
+    def __init__(self, cell: Cell, envelope: MessageEnvelope | None) -> None:
+        self.cell: Cell = cell
+        self.envelope: MessageEnvelope | None = envelope
+        self.thread: int | None = None
+        self._initial_variables = copy_context()
+        # The thread gets a copy, because two threads cannot enter the same context.
+        self._variables = copy_context()
+        self._request: _Request | None = None  # has reached the loop, and has not begun
+        self._answer: Future[Any] | None = None  # what the thread is blocked on
+        self._wake_up: Reply | None = None
+        self._has_returned = False
+        self._is_over = False
+
+    # ------------------------------------------------------------ in the thread
+
+    def run(self, function: Callable[[], A]) -> A:
+        """Call the handler or hook."""
+        self.thread = get_ident()
+        try:
+            return self._variables.run(self._run_as_current, function)
+        finally:
+            self.thread = None
+            # A web framework cleans up, as after `free_thread`. Otherwise each idle actor would
+            # hold a database connection.
+            self.cell.system.world.step_hooks().after_thread_call()
+
+    def _run_as_current(self, function: Callable[[], A]) -> A:
+        token = _CURRENT_TURN.set(self)
+        try:
+            return function()
+        finally:
+            _CURRENT_TURN.reset(token)
+
+    def call(self, function: Callable[[], A]) -> A:
+        """Let the actor call *function* on the event loop, and block until it has."""
+        result: A = self._hand_over(function, is_awaited=False)
+        return result
+
+    def wait_for(self, function: Callable[[], Awaitable[A]]) -> A:
+        """Let the actor await the result of *function*, and block until it has.
+
+        Raises:
+            CancelledError: If the handler is cancelled, or was cancelled since its last wait.
+        """
+        result: A = self._hand_over(function, is_awaited=True)
+        return result
+
+    def _hand_over(self, function: Callable[[], Any], *, is_awaited: bool) -> Any:
+        answer = Future[Any]()
+        # `end` sets `_is_over` and then reads `_answer`. With the opposite order here, at least one
+        # of the two threads sees what the other has done.
+        self._answer = answer
+        if self._is_over:
+            raise self._too_late()
+        request = _Request(function, is_awaited, self._changes_in(copy_context()), answer)
+        self.cell.system.world.from_thread("block_on", partial(self._on_request, request))
+        return answer.result()
+
+    def _changes_in(self, variables: Context) -> Carried:
+        return {
+            variable: value
+            for variable, value in variables.items()
+            if variable is not _CURRENT_TURN
+            and self._initial_variables.get(variable, UNSET) is not value
+        }
+
+    def _on_future_done(self, _future: Future[Any]) -> None:
+        with suppress(RuntimeError):  # the loop is closed, so no actor waits any more
+            self.cell.system.loop.call_soon_threadsafe(self._on_return)
+
+    # ------------------------------------------------------------ on the event loop
+
+    def _on_request(self, request: _Request) -> None:
+        self._request = request
+        settle(self._wake_up)
+
+    def _on_return(self) -> None:
+        self._has_returned = True
+        settle(self._wake_up)
+
+    @coroutine
+    def serve(self) -> Steps[None]:
+        """Do the work that the thread hands over, until its function has returned.
+
+        This suspends at least once, also if the thread is quick. That matches the simulator.
+
+        Raises:
+            CancelledError: If a cancellation has not reached the thread. We raise it before the
+                function has returned only if the function has not begun, or if the deadline of
+                the shutdown has passed.
+        """
+        system = self.cell.system
+        cancellation: CancelledError | None = None
+        self.future.add_done_callback(self._on_future_done)
+        while not self._has_returned:
+            request = self._request
+            self._request = None
+            if request is None:
+                wake_up = system.loop.create_future()
+                self._wake_up = wake_up
+                try:
+                    yield from wake_up
+                except CancelledError as error:
+                    if self.future.cancel() or system.out_of_time:
+                        raise
+                    cancellation = error
+            elif request.is_awaited and cancellation is not None:
+                request.answer.set_exception(cancellation)
+                cancellation = None
+            else:
+                yield from _perform(request).__await__()
+        if cancellation is not None:
+            raise cancellation
+
+    def keep_variables(self) -> None:
+        """Give the actor the context variables that the finished thread has set."""
+        for variable, value in self._changes_in(self._variables).items():
+            variable.set(value)
+
+    def end(self) -> None:
+        """Refuse further work, and wake the thread if it still waits."""
+        self._is_over = True
+        answer = self._answer
+        if answer is not None and not answer.done():
+            answer.set_exception(self._too_late())
+
+    def _too_late(self) -> ActorStopped:
+        reason = "has stopped without waiting for this thread, which can no longer act for it"
+        return ActorStopped(self.cell.full_path, None, reason)
+
+
+async def _perform(request: _Request) -> None:
+    """Do the work of *request*. Its result or its exception goes to the thread."""
+    try:
+        with using_values(request.values):
+            result = request.function()
+            if request.is_awaited:
+                result = await result
+    except GeneratorExit:
+        raise  # the runtime is closing the handler, and `end` will wake the thread
+    except BaseException as error:
+        request.answer.set_exception(error)
+    else:
+        request.answer.set_result(result)
+
+
+def inherited_turn() -> ThreadTurn | None:
+    """Return the turn of this thread, or of the thread whose context variables it has copied."""
+    return _CURRENT_TURN.get()
+
+
+def turn_of_thread() -> ThreadTurn | None:
+    """Return the turn whose handler or hook this very thread is running, or None."""
+    turn = _CURRENT_TURN.get()
+    if turn is None or turn.thread != get_ident():
+        return None
+    # A user's executor may run its functions immediately, on the event loop.
+    return None if turn.cell.system.world.is_on_loop() else turn
+
+
+def context_outside_of_turn() -> Context | None:
+    """Return the context for a callback that a handler's thread passes to the event loop.
+
+    Return None if the current context will do, because it belongs to no turn.
+    """
+    if _CURRENT_TURN.get() is None:
+        return None
+    context = copy_context()
+    context.run(_CURRENT_TURN.set, None)
+    return context
+
+
+def also_in_threads(function: Callable[P, A]) -> Callable[P, A]:
+    """Let a handler or hook in a thread call a *function* that must run on the event loop."""
+
+    @wraps(function)
+    def from_anywhere(*args: P.args, **kwargs: P.kwargs) -> A:
+        turn = turn_of_thread()
+        if turn is None:
+            return function(*args, **kwargs)
+        return turn.call(partial(function, *args, **kwargs))
+
+    return from_anywhere

@@ -1,0 +1,208 @@
+"""`ActorSystem.block_on`: lets code without an event loop wait for what a coroutine would await.
+
+Who awaits the work depends on the caller:
+
+* A handler or hook in a thread hands it to its actor. See `ThreadTurn`.
+* Any other thread has it awaited by a new task on the system's event loop. If the system has not
+  started, it gets an event loop of its own, in a `LoopThread`.
+* A simulated `def` test that takes `sim` drives the event loop itself, so it runs the simulation
+  until the work is done.
+
+A system with its own event loop shuts down in a function of `atexit`. By then Python has waited for
+the application's threads, which may use the system until they end. The event loop keeps running
+after the shutdown, so that a late call gets the same error as an `await` would.
+
+Rejected:
+
+* A synchronous twin of the system and its refs, which would have each overload twice.
+* A free function, which could not know the event loop of a ref.
+"""
+
+from __future__ import annotations
+
+import atexit
+import threading
+from asyncio import CancelledError
+from concurrent.futures import Future
+from functools import partial
+from inspect import CORO_CREATED, getcoroutinestate, isawaitable, iscoroutine
+from typing import TYPE_CHECKING, TypeVar, final
+
+from typing_extensions import override
+
+from effactor._internal.quoting import quoted
+from effactor.programs._exits import Died, Succeeded
+from effactor.programs._structure import is_program
+from effactor_interpreters.fibers.context_variables import using_values
+from effactor_interpreters.runtime.handling.dispatchers import dispatchers_of
+from effactor_interpreters.runtime.state.loop_checks import check_not_forked, wrong_loop_message
+from effactor_interpreters.runtime.state.owning_systems import ENTERED_SYSTEM, OWNING_SYSTEMS
+from effactor_interpreters.runtime.state.parts import Part
+from effactor_interpreters.runtime.state.thread_turn import context_outside_of_turn, turn_of_thread
+from effactor_interpreters.runtime.system.loop_thread import (
+    LoopThread,
+    call_on_loop,
+    is_in_simulation,
+    is_on_a_loop,
+)
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
+    from effactor_interpreters.runtime.state.system import System
+
+A = TypeVar("A")
+
+
+def block_on(
+    system: System,
+    work: Awaitable[A],
+    *,
+    start: Callable[[], Awaitable[object]],
+    shut_down: Callable[[], Awaitable[object]],
+) -> A:
+    """Await *work*, as `ActorSystem.block_on` describes.
+
+    Args:
+        start: Starts the system, as `async with` does.
+        shut_down: Shuts the system down gracefully.
+    """
+    _check_awaitable(work)
+    try:
+        _check_process(system)
+        run_in_test = system.world.runner_of_test()
+        if run_in_test is not None:
+            if system.loop is None:
+                _result_of(run_in_test(_outcome_within(system, start)))
+            return _result_of(run_in_test(_outcome_within(system, lambda: work)))
+        if is_on_a_loop():
+            raise RuntimeError(
+                "block_on: this thread runs an event loop, and waiting here would freeze it; write "
+                'await in place of block_on, or spawn the actor with dispatcher="thread" if this '
+                "is a `def` handler"
+            )
+        turn = turn_of_thread()
+        if turn is not None and turn.cell.system is system:
+            return turn.wait_for(lambda: work)
+        system.parts.get(OwnLoop).start_if_needed(start, shut_down)
+        return _await_in_task(system, lambda: work)
+    except (Exception, CancelledError):
+        if iscoroutine(work) and getcoroutinestate(work) == CORO_CREATED:
+            work.close()  # we have refused it, and Python would warn that it was never awaited
+        raise
+
+
+def _check_awaitable(work: object) -> None:
+    if is_program(work):
+        way_out = "to run a Program, write system.block_on(system.run_free(program))"
+    elif isawaitable(work):
+        return
+    elif isinstance(work, Future):
+        way_out = "to wait for this future, call its method result()"
+    elif callable(work):
+        way_out = "call the function, as in system.block_on(system.shutdown())"
+    else:
+        way_out = "pass what you would await, as in system.block_on(ref.ask(message))"
+    raise TypeError(f"block_on: work must be awaitable, got {quoted(work)}; {way_out}")
+
+
+def _check_process(system: System) -> None:
+    """Refuse a system that belongs to another process, whether real or simulated."""
+    check_not_forked(system, "block_on")
+    if is_in_simulation() and not system.world.is_simulated:
+        raise RuntimeError(
+            f"block_on: the actor system {system.name!r} was created outside of this simulation, "
+            "and each simulated run needs its own; create it in the test or in one of its fixtures"
+        )
+    if system.world.is_simulated and not is_in_simulation():
+        raise RuntimeError(
+            f"block_on: the actor system {system.name!r} belongs to a simulation, and this code "
+            "runs outside of it; create a new ActorSystem"
+        )
+
+
+def _await_in_task(system: System, function: Callable[[], Awaitable[A]]) -> A:
+    loop = system.loop
+    if loop.is_closed():
+        raise RuntimeError(f"block_on: {wrong_loop_message(system)}")
+    if threading.get_ident() == system.thread:
+        raise RuntimeError(
+            f"block_on: the event loop of the actor system {system.name!r} belongs to this thread, "
+            "and cannot run while the thread waits; write loop.run_until_complete(...), or start "
+            "the system with block_on too"
+        )
+    call = partial(call_on_loop, loop, partial(_outcome_within, system, function))
+    context = context_outside_of_turn()  # the caller may be a handler of another system
+    return _result_of(call() if context is None else context.run(call))
+
+
+async def _outcome_within(
+    system: System, function: Callable[[], Awaitable[A]]
+) -> Succeeded[A] | Died:
+    """Await the result of *function*, as inside of `async with system`.
+
+    Even `SystemExit` is returned as a value. It is meant for the caller, and would otherwise end
+    the event loop.
+    """
+    try:
+        with using_values({ENTERED_SYSTEM: system, OWNING_SYSTEMS: (system,)}):
+            return Succeeded(await function())
+    except (Exception, SystemExit, KeyboardInterrupt) as error:
+        return Died(error)
+
+
+def _result_of(outcome: Succeeded[A] | Died) -> A:
+    if isinstance(outcome, Died):
+        raise outcome.defect
+    return outcome.value
+
+
+@final
+class OwnLoop(Part):
+    """Gives a system an event loop in a background thread, if its first use is `block_on`."""
+
+    def __init__(self, system: System) -> None:
+        self._system = system
+        self._starting = threading.Lock()
+        self._thread: LoopThread | None = None
+        self._at_exit: Callable[[], object] | None = None
+
+    def start_if_needed(
+        self, start: Callable[[], Awaitable[object]], shut_down: Callable[[], Awaitable[object]]
+    ) -> None:
+        """Start the system unless it has started. Other threads wait until that is complete."""
+        system = self._system
+        with self._starting:
+            if system.loop is not None:
+                return
+            main = threading.main_thread()
+            if threading.current_thread() is main and not main.is_alive():
+                raise RuntimeError(
+                    "block_on: the process is exiting, so nothing would shut the actor system "
+                    f"{system.name!r} down if it started now; start it before the end of main"
+                )
+            if self._thread is None:
+                self._thread = LoopThread()
+            _result_of(self._thread.call(partial(self._start_on_loop, start, shut_down)))
+
+    async def _start_on_loop(
+        self, start: Callable[[], Awaitable[object]], shut_down: Callable[[], Awaitable[object]]
+    ) -> Succeeded[object] | Died:
+        system = self._system
+        if not system.world.is_simulated:  # a simulation ends its systems itself
+            dispatchers_of(system).use_daemon_threads()
+            # The functions of `atexit` run in reverse order. `LoopThread` has already made
+            # `weakref.finalize` register its function, so the actors stop before such finalizers
+            # end the thread of a store, or delete a temporary folder.
+            self._at_exit = partial(self._shut_down_at_exit, shut_down)
+            atexit.register(self._at_exit)
+        return await _outcome_within(system, start)
+
+    def _shut_down_at_exit(self, shut_down: Callable[[], Awaitable[object]]) -> None:
+        if not self._system.is_forked:
+            _await_in_task(self._system, shut_down)
+
+    @override
+    async def finish(self) -> None:
+        if self._at_exit is not None:
+            atexit.unregister(self._at_exit)  # otherwise the system could never be freed

@@ -1,0 +1,221 @@
+"""`LoopThread`: lets blocking code call coroutines, on an event loop in a thread of its own.
+
+Invariants:
+
+* The thread begins with the first call, and is a daemon. So it delays no exit.
+* A forked child gets a thread and a loop of its own, and never closes its parent's.
+* Work that a coroutine submits to the `CallerThread` runs in the caller's thread, and only while
+  the caller is waiting. So after Ctrl-C, nothing uses the caller's connection any more.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import sys
+import threading
+import weakref
+from concurrent.futures import Executor, Future
+from contextvars import Context
+from functools import partial
+from queue import Empty, SimpleQueue
+from typing import TYPE_CHECKING, Any, Final, ParamSpec, TypeVar, final
+
+from typing_extensions import override
+
+from effactor.programs._exits import Died, Succeeded
+from effactor_interpreters.storage.forks import never_finalize, watch_forks
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
+A = TypeVar("A")
+P = ParamSpec("P")
+
+_SECONDS_BETWEEN_LOOKS: Final = 1.0
+"""How often a caller checks that the loop is open. A loop that closes drops its tasks silently."""
+
+
+def simulated_loop() -> asyncio.AbstractEventLoop | None:
+    """Return the current simulation's event loop, or None. The simulator patches this function."""
+    return None
+
+
+def is_in_simulation() -> bool:
+    """Return whether the caller is part of a simulation, on its event loop or in a thread."""
+    return simulated_loop() is not None
+
+
+def is_on_a_loop() -> bool:
+    """Return whether this thread is running an event loop, which a blocking call would freeze."""
+    try:
+        asyncio.get_running_loop()
+    except RuntimeError:
+        return False
+    return True
+
+
+@final
+class CallerThread(Executor):
+    """An executor that runs its jobs in the thread that is blocked in `LoopThread.call`."""
+
+    def __init__(self) -> None:
+        self._jobs: SimpleQueue[Callable[[], None] | None] = SimpleQueue()
+
+    @override
+    def submit(self, fn: Callable[P, A], /, *args: P.args, **kwargs: P.kwargs) -> Future[A]:
+        future: Future[A] = Future()
+        self._jobs.put(partial(_settle, future, partial(fn, *args, **kwargs)))
+        return future
+
+    def work_until(self, end: Future[Any], loop: asyncio.AbstractEventLoop) -> None:
+        """Run submitted jobs until the future *end* is done.
+
+        Raises:
+            RuntimeError: If *loop* closes without having finished *end*.
+        """
+        end.add_done_callback(lambda _: self._jobs.put(None))
+        # In a simulation, a timeout would be a timer that hides a deadlock.
+        patience = None if is_in_simulation() else _SECONDS_BETWEEN_LOOKS
+        while (job := self._next_job(patience)) is not None:
+            job()
+            if loop.is_closed() and not end.done():
+                raise RuntimeError("the event loop has closed before it has finished this call")
+
+    def _next_job(self, timeout: float | None) -> Callable[[], None] | None:
+        try:
+            return self._jobs.get(timeout=timeout)
+        except Empty:
+            return lambda: None
+
+
+def _settle(future: Future[A], function: Callable[[], A]) -> None:
+    if not future.set_running_or_notify_cancel():
+        return
+    try:
+        future.set_result(function())
+    except Exception as error:
+        future.set_exception(error)
+
+
+@final
+class LoopThread:
+    """A background event loop for blocking callers. It stops when this object is collected.
+
+    Args:
+        at_end: Awaited on the loop just before the loop closes. It must not refer to this object.
+        new_loop: Creates the loop; None for an ordinary one.
+    """
+
+    def __init__(
+        self,
+        at_end: Callable[[], Awaitable[None]] | None = None,
+        new_loop: Callable[[], asyncio.AbstractEventLoop] | None = None,
+    ) -> None:
+        self._at_end = at_end
+        self._new_loop = new_loop
+        self._lock = threading.Lock()
+        self._loop: asyncio.AbstractEventLoop | None = None
+        self._stop: weakref.finalize[..., LoopThread] | None = None
+        watch_forks(self)
+
+    @property
+    def is_simulated(self) -> bool:
+        """Whether a call from here would run on the loop of a simulation."""
+        return is_in_simulation()
+
+    def call(self, function: Callable[[], Awaitable[A]], caller: CallerThread | None = None) -> A:
+        """Await a function on the loop, with the caller's context variables; return its result."""
+        return call_on_loop(simulated_loop() or self._started(), function, caller)
+
+    def _started(self) -> asyncio.AbstractEventLoop:
+        with self._lock:
+            if self._loop is None:
+                _refuse_gevent()
+                loop = (self._new_loop or asyncio.SelectorEventLoop)()
+                # Use an empty context. Since Python 3.14, the thread could inherit the first
+                # caller's context variables.
+                serve = partial(Context().run, _serve, loop, self._at_end)
+                threading.Thread(target=serve, name="effactor-client", daemon=True).start()
+                self._stop = weakref.finalize(self, _stopper_of(loop))
+                self._stop.atexit = False
+                self._loop = loop
+            return self._loop
+
+    def after_fork(self) -> None:
+        """In a forked child, forget the loop without closing it: the parent shares its selector."""
+        if self._stop is not None:
+            self._stop.detach()
+            never_finalize(self._loop)
+        self._lock = threading.Lock()  # another thread may have held the old lock during the fork
+        self._loop = None
+        self._stop = None
+
+
+def call_on_loop(
+    loop: asyncio.AbstractEventLoop,
+    function: Callable[[], Awaitable[A]],
+    caller: CallerThread | None = None,
+) -> A:
+    """Await a function on the *loop* of another thread, and return its result."""
+    caller = caller or CallerThread()
+    future = asyncio.run_coroutine_threadsafe(_outcome_of(function), loop)
+    try:
+        caller.work_until(future, loop)
+    except BaseException:
+        if not loop.is_closed():
+            future.cancel()
+        raise
+    outcome = future.result()
+    if isinstance(outcome, Died):
+        raise outcome.defect
+    return outcome.value
+
+
+async def _outcome_of(function: Callable[[], Awaitable[A]]) -> Succeeded[A] | Died:
+    """Await *function*, and return its result or exception as a value.
+
+    If we raised the exception, asyncio would replace some types, such as `TimeoutError`, while
+    passing it between futures.
+
+    This wrapping can be removed once asyncio's `_convert_future_exc` keeps the original exception:
+    https://github.com/python/cpython/blob/v3.11.17/Lib/asyncio/futures.py
+    """
+    try:
+        return Succeeded(await function())
+    except Exception as error:
+        return Died(error)
+
+
+def _stopper_of(loop: asyncio.AbstractEventLoop) -> Callable[[], None]:
+    """Return a function that asks a helper thread to stop *loop*.
+
+    Stopping a loop from outside writes to a socket to wake it. The returned function may be called
+    during a simulation, which forbids socket writes, so the helper thread does the write.
+    """
+    requests: SimpleQueue[None] = SimpleQueue()
+
+    def stop_on_request() -> None:
+        requests.get()
+        loop.call_soon_threadsafe(loop.stop)
+
+    wait = partial(Context().run, stop_on_request)
+    threading.Thread(target=wait, name="effactor-stopper", daemon=True).start()
+    return partial(requests.put, None)
+
+
+def _serve(loop: asyncio.AbstractEventLoop, at_end: Callable[[], Awaitable[None]] | None) -> None:
+    # The runner cancels the remaining tasks at the end, and closes the loop.
+    with asyncio.Runner(loop_factory=lambda: loop) as runner:
+        runner.get_loop().run_forever()
+        if at_end is not None:
+            loop.run_until_complete(at_end())
+
+
+def _refuse_gevent() -> None:
+    monkey = sys.modules.get("gevent.monkey")
+    if monkey is not None and monkey.is_module_patched("threading"):
+        raise RuntimeError(
+            "gevent has replaced the threads of this process, so each request would seem to run "
+            "inside effactor's event loop; use workers with real threads, such as gunicorn's "
+            '"sync" or "gthread"'
+        )
