@@ -153,7 +153,8 @@ def free_watch(ref: ActorRef[Any], /) -> Program[None]:
     The watching actor is the one that runs the program. `Terminated` is a message and arrives once,
     whatever the reason for the stop. A restart of the watched actor does not count as a stop. If
     the watched actor has already stopped, or never existed, `Terminated` arrives immediately. The
-    watch continues after a restart of the watching actor.
+    watch continues after a restart of the watching actor, unless it is a watch of that actor's own
+    child or further descendant, and `keep_children` is not set.
 
     Args:
         ref: The other actor.

@@ -27,6 +27,7 @@ from effactor import (
     free_unwatch,
     free_watch,
     handler,
+    pool,
     program,
 )
 from effactor.actors import Unwatch, Watch, stash, unstash_all
@@ -434,6 +435,161 @@ def test_the_name_is_free_when_the_end_is_heard_and_the_message_can_be_set_aside
 
     assert len(set(world.run(body))) == 3
     assert heard == ["m", "m"]
+
+
+# ---------------------------------------------------------------- a restart of the watcher
+
+
+class Keeper(Actor[Job]):
+    """Spawns and watches a child at each start."""
+
+    failing_starts = 0
+
+    def __init__(self) -> None:
+        self.is_ready = True
+
+    async def on_started(self) -> None:
+        heard.append("started")
+        self.child = await self.context.spawn(Watcher, "child")
+        self.context.watch(self.child)
+        if Keeper.failing_starts:
+            Keeper.failing_starts -= 1
+            raise OSError("start")
+
+    @handler
+    async def do(self, job: Job) -> None:
+        match job.what:
+            case "watch":
+                self.context.watch(job.ref)
+            case "watch a grandchild":
+                self.context.watch(await self.child.ask(Job("spawn", "grandchild")))
+            case "watch a missing child":
+                self.context.watch(ActorRef.at(f"{self.context.self_ref.path}/missing"))
+            case "stop the child":
+                await self.child.stop()
+                await self.child.join()
+            case "stash":
+                self.is_ready = False
+            case "unstash":
+                self.context.unstash_all()
+            case "sleep":
+                await asyncio.sleep(1)
+            case "fail":
+                raise OSError("keeper")
+            case _:
+                for step in job.ref:
+                    await self.do(Job(step))
+
+    @handler
+    def gone(self, message: Terminated) -> Program[Any] | None:
+        if not self.is_ready:
+            return stash()
+        heard.append(message.ref.name)
+        return None
+
+
+class ConcurrentKeeper(Keeper, reentrant=True):
+    pass
+
+
+async def give_jobs(keeper: ActorRef[Job], *jobs: str) -> None:
+    """Tell each job, and let it end. A job is one handler, and lists its steps with commas."""
+    for job in jobs:
+        await keeper.tell(Job("steps", job.split(", ")))
+        await asyncio.sleep(5)
+
+
+@pytest.mark.parametrize(
+    "jobs",
+    [
+        ["fail"],
+        ["stash, stop the child", "fail"],
+        ["stash, stop the child", "unstash, fail"],
+        ["stop the child, fail"],
+        ["watch a grandchild, fail"],
+        ["watch a missing child, fail"],
+    ],
+    ids="; ".join,
+)
+@pytest.mark.parametrize("kind", [Keeper, pool(Keeper, 1)], ids=["plain", "pool"])
+def test_a_restarted_parent_does_not_hear_of_the_children_of_its_old_instance(
+    world: World, kind: Any, jobs: list[str]
+) -> None:
+    async def body(system: ActorSystem) -> Any:
+        keeper = await system.spawn(kind, "keeper")
+        await give_jobs(keeper, *jobs)
+        await give_jobs(keeper, *jobs)
+        assert heard == ["started"] * 3
+        await give_jobs(keeper, "stop the child")
+        return list(system.dead_letters)
+
+    assert world.run(body) == []
+    assert heard[3:] == ["child"]
+
+
+def test_a_restarted_concurrent_parent_does_not_hear_of_its_old_children(world: World) -> None:
+    async def body(system: ActorSystem) -> None:
+        keeper = await system.spawn(ConcurrentKeeper, "keeper")
+        await give_jobs(keeper, "fail", "stash, stop the child", "fail", "stop the child")
+
+    world.run(body)
+    assert heard == ["started", "started", "started", "child"]
+
+
+def test_the_children_of_a_failed_start_do_not_cause_another_start(
+    world: World, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def body(system: ActorSystem) -> Any:
+        keeper = await system.spawn(Keeper, "keeper")
+        monkeypatch.setattr(Keeper, "failing_starts", 1)
+        await give_jobs(keeper, "fail")
+        assert heard == ["started"] * 2
+        await give_jobs(keeper, "sleep")
+        return list(system.dead_letters)
+
+    assert world.run(body) == []
+    assert heard == ["started"] * 3
+
+
+@pytest.mark.parametrize("is_stashed", [False, True])
+def test_the_watch_of_an_actor_with_a_similar_path_survives_a_restart(
+    world: World, is_stashed: bool
+) -> None:
+    async def body(system: ActorSystem) -> None:
+        keeper = await system.spawn(Keeper, "keeper")
+        other = await system.spawn(Mortal, "keeper2")
+        await keeper.ask(Job("watch", other))
+        await give_jobs(keeper, "stash" if is_stashed else "fail")
+        await other.stop()
+        await asyncio.sleep(1)
+        await give_jobs(keeper, "fail" if is_stashed else "sleep")
+
+    world.run(body)
+    assert heard == ["started", "started", "keeper2"]
+
+
+@pytest.mark.parametrize(
+    "jobs",
+    [["fail", "stop the child"], ["stash, stop the child", "fail"], ["stop the child, fail"]],
+    ids="; ".join,
+)
+def test_a_parent_that_keeps_its_children_keeps_its_watches(world: World, jobs: list[str]) -> None:
+    children: list[ActorRef[Job]] = []
+
+    class Loyal(Keeper):
+        keep_children = True
+
+        async def on_started(self) -> None:
+            if not children:
+                await super().on_started()
+                children.append(self.child)
+            self.child = children[0]
+
+    async def body(system: ActorSystem) -> None:
+        await give_jobs(await system.spawn(Loyal, "keeper"), *jobs)
+
+    world.run(body)
+    assert heard == ["started", "child"]
 
 
 @pytest.mark.search

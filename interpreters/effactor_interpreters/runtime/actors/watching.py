@@ -3,6 +3,11 @@
 Both actors record the watch: the watched actor knows whom to notify, and the watcher knows which
 notices it still wants. A stopping actor sends a `DeathNotice`, which becomes `Terminated` only if
 the watch still exists when it arrives.
+
+A watch survives a restart of the watcher, unless it is of a descendant that the restart stops. The
+new instance spawns its own children, and would replace them again if it heard of the old children.
+So the restart removes those watches. A `Terminated` that was already made may wait in the stash or
+in a mailbox, so it carries the flag by which a restart cancels the messages of the actor's timers.
 """
 
 from __future__ import annotations
@@ -13,6 +18,7 @@ from effactor.actors._message import Terminated
 from effactor.actors._spawn_join_watch import Unwatch, Watch
 from effactor_interpreters.runtime.actors.finding import known_cell, no_actor_error
 from effactor_interpreters.runtime.lifecycle.start_and_stop import forget_watch, send_notice
+from effactor_interpreters.runtime.state.envelope import in_envelope
 from effactor_interpreters.runtime.state.runs import actor_of
 from effactor_interpreters.runtime.state.system_messages import DeathNotice
 from effactor_interpreters.runtime.turns.turn import STOPPED
@@ -32,8 +38,20 @@ def tell_watcher(cell: Cell, notice: DeathNotice) -> Steps[None]:
     if notice.is_wanted:
         forget_watch(notice)
         # Put `Terminated` at the front of the mailbox, to be handled like an ordinary message.
-        cell.put_first(notice.about)
+        cell.put_first(_item_for(notice))
     yield from ()  # functions that handle system messages must be generators
+
+
+def _item_for(notice: DeathNotice) -> object:
+    """Return the `Terminated` of *notice* as an item for the watcher's mailbox."""
+    if not notice.ends_with_instance:
+        return notice.about
+    watcher = notice.watcher
+    flag = watcher.system.timers.new_message(notice, watcher)
+    flag.drop_reason = "the watcher has restarted"
+    envelope = in_envelope(watcher, notice.about, None)
+    envelope.set_timer(flag)
+    return envelope
 
 
 def watch(where: str, cell: Cell, ref: ActorRef[Any]) -> None:

@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING, Any
 
 from effactor.actors._behavior import NoGuardHolds
 from effactor_interpreters.runtime.handling.slow_handlers import StepTimer
-from effactor_interpreters.runtime.state.envelope import TIMER_CANCELLED
 from effactor_interpreters.runtime.state.handler_outcomes import COROUTINE, STASHED
 from effactor_interpreters.runtime.turns.current_task import Steps, coroutine
 
@@ -37,7 +36,7 @@ def call_handler(
     if envelope.timer is not None:
         # The timer may have been cancelled while a middleware was waiting.
         if envelope.timer.is_cancelled:
-            envelope.drop(TIMER_CANCELLED)
+            envelope.drop(envelope.timer.drop_reason)
         envelope.timer.take()
     behavior = cell.behavior
     kind = type(message)

@@ -22,6 +22,7 @@ from effactor.events import Restarted
 from effactor_interpreters.runtime.lifecycle import start_and_stop
 from effactor_interpreters.runtime.lifecycle.start_and_stop import (
     begin_last_hooks,
+    forget_watch,
     middlewares_of,
     new_instance,
     restore,
@@ -95,7 +96,15 @@ def _end_instance(cell: Cell, error: BaseException, message: object) -> Steps[No
         # Stop any new children that the `on_stopped` hook has spawned.
         yield from stop_children(cell, "now")
     cell.system.timers.end(cell)  # the hooks may have set new timers
+    _forget_watches_of_instance(cell)
     extras.in_last_hooks = False
+
+
+def _forget_watches_of_instance(cell: Cell) -> None:
+    """Keep the next instance from hearing of the children that have ended with this instance."""
+    for notice in list(cell.extras.watching.values()):
+        if notice.ends_with_instance:
+            forget_watch(notice)
 
 
 def _back_off(cell: Cell, delay: float) -> Steps[None]:
@@ -176,6 +185,7 @@ def wait_unstarted(cell: Cell, error: BaseException) -> Steps[None]:
         yield from stop_children(cell, "now")
         if not cell.is_alive:
             return
+    _forget_watches_of_instance(cell)
     extras = cell.extras
     if extras.factory is None:
         extras.factory = type(cell.actor)

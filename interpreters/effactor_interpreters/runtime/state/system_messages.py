@@ -188,6 +188,16 @@ class DeathNotice(SystemMessage):
         """Whether the watcher is still running and has not called `unwatch`."""
         return self.watcher.extras.watching.get(self.key) is self
 
+    @property
+    def ends_with_instance(self) -> bool:
+        """Whether the watch is of a descendant that a restart of the watcher would stop."""
+        watcher = self.watcher
+        if self.watched is not None and self.watched.system is not watcher.system:
+            return False
+        # Compare paths, because a child that had stopped before the watch may have no cell.
+        is_descendant = self.key.path.startswith(f"{watcher.ref.path}/")
+        return is_descendant and not watcher.actor.keep_children
+
     @override
     def __repr__(self) -> str:
         return quoted(self.about)

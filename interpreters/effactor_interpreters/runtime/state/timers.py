@@ -4,6 +4,8 @@ A cancelled timer delivers nothing, even if its message is already on its way. T
 in a mailbox, in a stash or in a middleware, so we do not search for it. Its envelope carries a
 `TimerMessage` instead, which is checked last just before the handler. The flag cannot travel to
 another process, so a message that has left this process counts as taken.
+
+The `Terminated` of an actor's own child carries such a flag too, because a restart cancels it.
 """
 
 from __future__ import annotations
@@ -46,10 +48,11 @@ class _FiredTimer:
 class TimerMessage:
     """Says whether one message of a timer may still be handled."""
 
-    __slots__ = ("_instance", "_is_taken", "_own_actor", "_source", "_timer")
+    __slots__ = ("_instance", "_is_taken", "_own_actor", "_source", "_timer", "drop_reason")
 
     def __init__(self, source: object, timer: _FiredTimer, own_actor: Cell | None) -> None:
         """*own_actor* is the receiver if it has set the timer itself, and otherwise None."""
+        self.drop_reason: str = "its timer was cancelled"  # for the error, if it is cancelled
         self._source = source  # keeps the timer's name in use while this message waits
         self._timer = timer
         self._own_actor = own_actor
