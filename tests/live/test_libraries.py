@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from effactor import Actor, ActorSystem, handler
+from effactor.errors import Deadlock
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine
@@ -165,3 +166,38 @@ def test_a_library_works_inside_of_handlers(use: Any, run: Callable[[Any], Any])
             ]
 
     assert run(main()) == [USES[use]] * 4
+
+
+async def self_ask_after(work: Callable[[Any], Coroutine[Any, Any, Any]]) -> None:
+    """Run *work* in a handler. It gets the actor's ref, and is followed by an ask of that ref."""
+
+    class Selfish(Actor[str]):
+        async def on_receive(self, message: str) -> None:
+            if message == "work":
+                await work(self.context.self_ref)
+                await self.context.self_ref.ask("itself")
+
+    async with ActorSystem() as system:
+        selfish = await system.spawn(Selfish)
+        await selfish.ask("work", timeout=30)
+
+
+async def test_requests_with_aiohttp_and_httpx_hide_no_deadlock() -> None:
+    with pytest.raises(Deadlock):
+        await self_ask_after(lambda _: http_clients())
+
+
+async def test_the_timeout_of_an_aiohttp_request_ends_a_self_ask_in_its_middleware() -> None:
+    import aiohttp
+
+    async def request(actor: Any) -> None:
+        def ask(_request: Any, _send: Any) -> Any:
+            return actor.ask("itself")
+
+        limit = aiohttp.ClientTimeout(total=0.01)
+        async with aiohttp.ClientSession(timeout=limit, middlewares=[ask]) as client:
+            await client.get("http://127.0.0.1:1")
+
+    with pytest.raises(TimeoutError) as raised:
+        await self_ask_after(request)
+    assert raised.type is TimeoutError  # and not `AskTimeout`

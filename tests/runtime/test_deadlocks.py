@@ -3,18 +3,22 @@
 from __future__ import annotations
 
 import asyncio
+from contextlib import suppress
 from dataclasses import dataclass
+from functools import partial
 from typing import Any
 
+import anyio
 import pytest
 from effort import scaled
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from worlds import World
+from worlds import World, in_one_of_each, in_one_world
 
 from effactor import Actor, ActorRef, ActorSystem, Do, Message, free_ask, gather, handler, program
 from effactor.errors import AskTimeout, Deadlock
 from effactor.interpreters import Simulation, explore, simulate
+from effactor_interpreters.runtime.turns import timeout_blocks
 
 
 @dataclass(frozen=True)
@@ -157,6 +161,166 @@ def test_an_ask_under_a_timeout_of_asyncio_is_no_deadlock(
         return await impatient.ask("go")
 
     assert world.run(body) == "gave up"
+
+
+class Selfish(Actor[Any]):
+    """Runs a coroutine function, and gives it a function that asks this actor."""
+
+    async def on_receive(self, message: Any) -> str:
+        if message is None:
+            return "answered"
+        try:
+            await message(lambda: self.context.self_ref.ask(None))
+        except (Deadlock, TimeoutError) as error:
+            return type(error).__name__
+        return "no error"
+
+
+class UnknownBlock:
+    """Is entered as the timeout of a library that effactor does not know."""
+
+    def __enter__(self) -> None:
+        task = asyncio.current_task()
+        assert task is not None
+        task.cancelling()
+
+    def __exit__(self, *_details: object) -> None:
+        pass
+
+
+async def after_a_block(ask: Any) -> None:
+    async with asyncio.timeout(9):
+        await asyncio.sleep(0)
+    await ask()
+
+
+async def after_a_block_that_expired(ask: Any) -> None:
+    with suppress(TimeoutError):
+        async with asyncio.timeout(1):
+            await asyncio.sleep(9)
+    await ask()
+
+
+async def in_the_cleanup_of_a_block_that_expired(ask: Any) -> None:
+    async with asyncio.timeout(1):
+        try:
+            await asyncio.sleep(9)
+        finally:
+            await ask()
+
+
+async def after_wait_for(ask: Any) -> None:
+    await asyncio.wait_for(asyncio.sleep(1), 9)
+    await ask()
+
+
+async def after_nested_scopes(ask: Any) -> None:
+    with anyio.fail_after(9), anyio.move_on_after(1):
+        await asyncio.sleep(2)
+    await ask()
+
+
+async def after_a_look_at_the_cancellations(ask: Any) -> None:
+    task = asyncio.current_task()
+    assert task is not None
+    assert not task.cancelling()
+    await ask()
+
+
+async def in_a_block_after_inner_blocks(ask: Any) -> None:
+    async with asyncio.timeout(5):
+        await after_a_block(partial(after_nested_scopes, ask))
+
+
+async def in_a_scope_after_an_inner_block(ask: Any) -> None:
+    with anyio.fail_after(5):
+        await after_a_block(ask)
+
+
+async def in_a_second_block(ask: Any) -> None:
+    await after_a_block(partial(in_a_scope_after_an_inner_block, ask))
+
+
+async def in_an_unknown_block(ask: Any) -> None:
+    task = asyncio.current_task()
+    assert task is not None
+    asyncio.get_running_loop().call_later(1, task.cancel)
+    with UnknownBlock():
+        try:
+            await after_a_block(ask)
+        except asyncio.CancelledError:
+            task.uncancel()
+            raise TimeoutError from None
+
+
+@pytest.mark.parametrize(
+    "way",
+    [
+        after_a_block,
+        after_nested_scopes,
+        after_a_block_that_expired,
+        in_the_cleanup_of_a_block_that_expired,
+        after_wait_for,
+        after_a_look_at_the_cancellations,
+    ],
+)
+async def test_a_timeout_block_that_has_ended_hides_no_deadlock(
+    system: ActorSystem, way: Any
+) -> None:
+    selfish = await system.spawn(Selfish)
+    assert await selfish.ask(way, timeout=60) == "Deadlock"
+
+
+@in_one_of_each
+@pytest.mark.parametrize(
+    "way",
+    [
+        in_a_block_after_inner_blocks,
+        in_a_scope_after_an_inner_block,
+        in_a_second_block,
+        in_an_unknown_block,
+    ],
+)
+async def test_an_open_timeout_block_ends_a_self_ask(system: ActorSystem, way: Any) -> None:
+    selfish = await system.spawn(Selfish)
+    assert await selfish.ask(way, timeout=60) == "TimeoutError"
+
+
+async def test_a_cycle_through_an_actor_whose_timeout_block_has_ended_is_found(
+    system: ActorSystem,
+) -> None:
+    class Other(Actor[Any]):
+        async def on_receive(self, message: Any) -> None:
+            await asyncio.sleep(1)
+            with suppress(Deadlock):
+                await message.ask(None)
+
+    selfish = await system.spawn(Selfish)
+    other = await system.spawn(Other)
+    answer = await selfish.ask(lambda _: after_a_block(lambda: other.ask(selfish)), timeout=60)
+    assert answer in {"no error", "Deadlock"}  # the simulator chooses who gets the error
+
+
+@in_one_world
+async def test_a_block_that_lacks_its_private_attribute_counts_as_open(
+    system: ActorSystem, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setitem(timeout_blocks._OPEN_ATTRIBUTES, timeout_blocks._CANCEL_SCOPE.owner, "gone")
+    selfish = await system.spawn(Selfish)
+    assert await selfish.ask(in_a_scope_after_an_inner_block, timeout=60) == "TimeoutError"
+
+
+@in_one_world
+async def test_a_handler_that_enters_many_blocks_keeps_few(system: ActorSystem) -> None:
+    async def enter_many(_ask: Any) -> None:
+        for _ in range(10):
+            with UnknownBlock():
+                await after_a_block(partial(asyncio.sleep, 0))
+        cell: Any = asyncio.current_task()
+        assert len(cell.driver.timeout_blocks) == 2
+
+    selfish = await system.spawn(Selfish)
+    assert await selfish.ask(enter_many) == "no error"
 
 
 class Parent(Actor[str]):

@@ -32,7 +32,7 @@ async def until(
     is_true: Callable[[], object], *, seconds: float = TIMEOUT, interval: float | None = None
 ) -> None:
     """Wait for a condition, `def` or `async def`. The loop's clock may be real or virtual."""
-    # Not `asyncio.timeout`: a handler that has used it is no longer checked for deadlocks.
+    # Not `asyncio.timeout`: inside of it, a handler is not checked for deadlocks.
     loop = asyncio.get_running_loop()
     is_real_time = type(loop) is asyncio.SelectorEventLoop
     began = loop.time()

@@ -90,8 +90,8 @@ class LoopTimeout(Countdown):
     def on_tick(self) -> None:
         super().on_tick()
         if self._ticks_left == _TICKS // 2:
-            # Not on entry: an actor's handler that calls `cancelling` is assumed to have a timeout,
-            # and is no longer checked for deadlocks.
+            # Not on entry: an actor would take us for a timeout block whose end it cannot see, and
+            # would not check the rest of its handler for deadlocks.
             self._earlier_cancellations = self._task.cancelling()
         elif self.has_ended:
             self._task.cancel()

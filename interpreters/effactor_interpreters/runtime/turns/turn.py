@@ -22,6 +22,7 @@ Invariants:
 
 from __future__ import annotations
 
+import sys
 from asyncio import CancelledError
 from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any, Final, Generic, Protocol
@@ -31,6 +32,7 @@ from typing_extensions import TypeVar
 from effactor._internal.quoting import quoted
 from effactor_interpreters.fibers.outcomes import Marker
 from effactor_interpreters.runtime.turns.current_task import current_tasks
+from effactor_interpreters.runtime.turns.timeout_blocks import any_is_open, with_block_of
 
 if TYPE_CHECKING:
     from asyncio import AbstractEventLoop, Future
@@ -109,13 +111,13 @@ class Driver:
         "answer",
         "cancellations",
         "grace",
-        "has_timeout",
         "message",
         "must_cancel",
         "reply",
         "send",
         "since",
         "steps",
+        "timeout_blocks",
         "waiting",
     )
 
@@ -126,9 +128,9 @@ class Driver:
         self.since: float | None = None  # the time at which the handler began to wait
         self.must_cancel: bool = False  # whether to cancel the handler's next wait immediately
         self.cancellations: int = 0  # the value of `Task.cancelling()`, for `asyncio.timeout`
-        # True if the handler has called `Task.cancelling()`, as `asyncio.timeout` does. We then
-        # assume that its waits can time out, so they do not count as deadlocks.
-        self.has_timeout: bool = False
+        # The blocks, such as `asyncio.timeout`, that the handler has entered. While one of them is
+        # open, the handler's waits can time out, so they do not count as deadlocks.
+        self.timeout_blocks: tuple[object, ...] = ()
         # Closes a cancelled handler that runs on for too long.
         self.grace: TimerHandle | None = None
         self.answer: object = None  # the result of a handler that finished without waiting
@@ -168,7 +170,7 @@ class Driver:
 
     def reset(self) -> None:
         """Clear the cancellation state, so that the driver can be reused."""
-        self.has_timeout = False
+        self.timeout_blocks = ()
         self.forget_cancel()
         self.end_grace()
 
@@ -301,8 +303,8 @@ class TurnTaker(Generic[S]):
             answer = driver.answer
             driver.answer = None
             # Reset the driver's cancellation state before the driver is reused. The handler never
-            # waited, so there is nothing to reset unless one of these flags is set.
-            if driver.has_timeout or driver.must_cancel:
+            # waited, so there is nothing to reset unless one of these fields is set.
+            if driver.timeout_blocks or driver.must_cancel:
                 driver.reset()
             pool.append(driver)
             self.end_turn()
@@ -473,12 +475,13 @@ class TurnTaker(Generic[S]):
 
     def cancelling(self) -> int:
         """Return the number of pending cancellations, like `Task.cancelling`."""
-        if self.driver is None:
+        driver = self.driver
+        if driver is None:
             return 0
-        # `asyncio.timeout` calls this method on entry, so assume that the handler has a timeout.
-        # Setting `has_timeout` exempts the handler from deadlock detection.
-        self.driver.has_timeout = True
-        return self.driver.cancellations
+        # A timeout block calls this method on entry, which is our only chance to learn of it.
+        caller = sys._getframe(1)
+        driver.timeout_blocks = with_block_of(caller, driver.timeout_blocks)
+        return driver.cancellations
 
     def uncancel(self) -> int:
         """Take one cancellation back, and return how many are left."""
@@ -493,8 +496,11 @@ class TurnTaker(Generic[S]):
 
     @property
     def has_timeout(self) -> bool:
-        """Whether the running handler appears to have a timeout, such as `asyncio.timeout`."""
-        return self.driver is not None and self.driver.has_timeout
+        """Whether the running handler is inside a timeout block, such as `asyncio.timeout`."""
+        driver = self.driver
+        if driver is None or not driver.timeout_blocks:
+            return False
+        return any_is_open(driver.timeout_blocks)
 
     def done(self) -> bool:
         """Return whether the actor has stopped. This emulates `Task.done`."""
