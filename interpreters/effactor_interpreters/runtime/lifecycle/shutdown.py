@@ -17,6 +17,7 @@ Invariants:
   need the actors to finish. The mode "now", or an earlier deadline, ends that wait.
 * From CLOSING on, nothing comes in from outside: see `ShutdownGate`. Runs are interrupted first, so
   that their finalizers can still use the actors.
+* While the actors drain, their timers pause unless work waits for them: see `TimerPause`.
 * In each mode, actors stop in turn, the latest first, so that `on_stopped` can use earlier ones. An
   urgent mode first ends their work (`EndWork`). Virtual actors stop at the same time; the others
   only with `together`, or after the deadline.
@@ -60,6 +61,7 @@ from effactor_interpreters.runtime.state.cell import is_busy
 from effactor_interpreters.runtime.state.parts import Part
 from effactor_interpreters.runtime.state.replies import Callback, ProgramWait
 from effactor_interpreters.runtime.state.system_messages import EndWork, StopRequest
+from effactor_interpreters.runtime.state.timer_pause import TimerPause
 from effactor_interpreters.runtime.turns.current_task import current_tasks
 from effactor_interpreters.runtime.turns.turn import STOPPED, Driver
 
@@ -78,6 +80,11 @@ DEFAULT_TIMEOUT: Final = 10.0
 
 GRACE: Final = 1.0
 """How many seconds we wait for cancelled handlers after the deadline, before abandoning them."""
+
+_PAUSE_AFTER_DRAIN: Final = 0.5
+"""For how many seconds the timers stay paused while the actors stop. Most systems have stopped by
+then, without the overdue ticks. Later, an `on_stopped` may be waiting for another actor's timer.
+"""
 
 _STOPS_PER_TURN: Final = 1000
 """The most stop requests that we send in one iteration of the event loop."""
@@ -337,6 +344,18 @@ class Shutdown(Part):
             return
         self._deadline = deadline
         self._set_timer(timeout, self._kill, "deadline of shutdown")
+        self._resume_timers_within(timeout / 2)
+
+    def _pause_timers(self) -> None:
+        """Pause the timers for half of the time that is left."""
+        system = self._system
+        seconds = None if self._deadline is None else (self._deadline - system.loop.time()) / 2
+        system.parts.attach(TimerPause(system, seconds))
+
+    def _resume_timers_within(self, seconds: float) -> None:
+        pause = self._system.parts.find(TimerPause)
+        if pause is not None:
+            pause.end_within(seconds)
 
     def _set_timer(self, delay: float, callback: Callable[[], None], what: str) -> None:
         if self._timer is not None:
@@ -349,6 +368,7 @@ class Shutdown(Part):
         if self.phase is ShutdownPhase.CLOSING and not system.runs:
             self.phase = ShutdownPhase.DRAINING
             system.timers.end(None)  # cancel the timers that belong to no actor
+            self._pause_timers()
             system.world.when_quiet(system, self._on_quiescence)
         stops = self.phase in {ShutdownPhase.STOPPING, ShutdownPhase.KILLING}
         if stops and not system.runs and not system.cells:
@@ -376,6 +396,7 @@ class Shutdown(Part):
         """Stop the actors group by group, in the order given by `_groups_in_order`."""
         self.phase = phase
         self._system.timers.end(None)
+        self._resume_timers_within(_PAUSE_AFTER_DRAIN)
         at_once = phase is ShutdownPhase.KILLING or self._system.stops_together
         if stop_mode != "graceful" and not at_once:
             under_way = self._system.world.count_in_transit

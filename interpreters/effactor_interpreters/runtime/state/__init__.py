@@ -30,6 +30,7 @@ A system:
 * `step_hooks`: lets a web framework clean up after steps; the default size of the thread pool
 * `runs`: the owner of a program's fibers, which is an actor or a `run_free` call
 * `timers`: the timers that are set, so that they end with their actor; cancels their messages
+* `timer_pause`: holds timers back while a graceful shutdown drains, unless work waits for them
 * `system_names`, `owning_systems`: default names; the systems to which the running code belongs
 * `loop_checks`: the errors for a call from another thread, event loop or process
 * `hosts`, `packets`: what an engine of hosts implements; pickles whose large buffers are not copied

@@ -24,6 +24,7 @@ from effactor_interpreters.runtime.state.mailbox import (
 )
 from effactor_interpreters.runtime.state.runs import actor_of
 from effactor_interpreters.runtime.state.system_messages import SystemMessage
+from effactor_interpreters.runtime.state.timer_pause import on_work_waiting
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -94,6 +95,8 @@ def stash_message(cell: Cell, message: object, reply: Reply | None) -> None:
         cell.extras.stashed.append(item)
         if reply is not None and type(item) is MessageEnvelope:
             start_expiry_timer(item, reply)
+        if cell.system.closing:
+            on_work_waiting(cell)
     else:
         cell.refuse(item)
 

@@ -70,6 +70,9 @@ class TimerMessage:
         )
         return self._timer.is_cancelled or has_restarted
 
+    def is_from(self, timer: object) -> bool:
+        return self._source is timer
+
     def take(self) -> None:
         """Make it too late to cancel, because the handler begins or the message is gone.
 
