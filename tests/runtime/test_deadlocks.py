@@ -297,7 +297,11 @@ async def test_a_cycle_through_an_actor_whose_timeout_block_has_ended_is_found(
 
     selfish = await system.spawn(Selfish)
     other = await system.spawn(Other)
-    answer = await selfish.ask(lambda _: after_a_block(lambda: other.ask(selfish)), timeout=60)
+
+    async def ask_the_other(_ask: Any) -> None:
+        await after_a_block(lambda: other.ask(selfish))
+
+    answer = await selfish.ask(ask_the_other, timeout=60)
     assert answer in {"no error", "Deadlock"}  # the simulator chooses who gets the error
 
 

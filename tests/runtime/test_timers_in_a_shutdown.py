@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 import asyncio
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import pytest
 from common import now
 
 from effactor import Actor, ActorSystem, VirtualActorRegistry, pool
 from effactor.actors import stash
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable
 
 ticks: list[float] = []
 
@@ -136,7 +139,7 @@ class Writer(Actor[Any]):
         return "written"
 
 
-async def begin_writes(system: ActorSystem, kind: Any, *sleeps: float) -> asyncio.Future[Any]:
+async def begin_writes(system: ActorSystem, kind: Any, *sleeps: float) -> Awaitable[Any]:
     await system.spawn(kind, "batcher")
     writer = await system.spawn(Writer)
     written = writer.ask_nowait(list(sleeps))
