@@ -286,7 +286,7 @@ class ActorRef(Generic[M_contra]):
             options: Headers, priority and the like, or None.
 
         Raises:
-            ActorStopped: If the actor's system has shut down, or its event loop is closed.
+            ActorStopped: If the event loop of the actor's system is closed.
             RuntimeError: In a process that was forked after the system had started.
             EscapedEffect: In a simulation, unless the caller is one of its threads.
         """

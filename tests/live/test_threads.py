@@ -101,6 +101,7 @@ def test_handlers_run_in_threads_of_their_dispatcher_one_at_a_time() -> None:
         name = Call(lambda _actor: threading.current_thread().name)
         return [set(await asyncio.gather(*[ref.ask(name) for _ in range(20)])) for ref in refs]
 
+    before = set(threading.enumerate())
     with ThreadPoolExecutor(1, "mine") as executor:
         thread, io, mine = run(body, dispatchers={"io": 2, "own": executor})
         assert all(name.startswith("effactor-thread") for name in thread)
@@ -108,8 +109,7 @@ def test_handlers_run_in_threads_of_their_dispatcher_one_at_a_time() -> None:
         assert mine == {"mine_0"}
         # The user's executor still works; the system's own ended with it.
         assert executor.submit(int).result(TIMEOUT) == 0
-    alive = [t for t in threading.enumerate() if t.name.startswith("effactor-")]
-    for alive_thread in alive:
+    for alive_thread in set(threading.enumerate()) - before:
         alive_thread.join(TIMEOUT)
         assert not alive_thread.is_alive()
 
@@ -411,10 +411,10 @@ def test_an_ask_whose_loop_closes_before_it_is_heard_fails() -> None:
     async def main() -> tuple[ActorSystem, ActorRef[Any]]:
         system = ActorSystem("sys")
         ref = await system.spawn(Caller)
-        await system.shutdown()
         return system, ref
 
     system, ref = loop.run_until_complete(main())
+    system_of(system).refuse_new_actors()  # no warning that the system was not shut down
     with ThreadPoolExecutor(1) as executor:
         promised = executor.submit(ref.ask_threadsafe, "unheard").result(TIMEOUT)
         executor.submit(ref.tell_threadsafe, "untold").result(TIMEOUT)
@@ -603,8 +603,22 @@ def _in_another_loop(what: Callable[[Any], Awaitable[Any]], things: Things) -> A
     return asyncio.run(use())
 
 
-@pytest.mark.parametrize("what", [*AWAITED, *CALLED])
-@pytest.mark.parametrize("where", ["loop", "thread", "handler"])
+# A handler in a thread hands these to its actor: see tests/runtime/test_own_threads.py.
+HANDED_OVER = {
+    *(name for name in CALLED if name.startswith(("context.", "timer."))),
+    *("ref.stop", "ref.stop, now", "ref.stop, configured", "context.stop_self", "self.stop_self"),
+}
+
+
+@pytest.mark.parametrize(
+    ("where", "what"),
+    [
+        (where, what)
+        for where in ("loop", "thread", "handler")
+        for what in (*AWAITED, *CALLED)
+        if where != "handler" or what not in HANDED_OVER
+    ],
+)
 def test_each_way_that_belongs_to_the_loop_is_refused_elsewhere(where: str, what: str) -> None:
     """In another thread, with a loop and without, and in a handler that runs in a thread."""
     things = Things()

@@ -16,7 +16,6 @@ from effactor import (
     ActorSystem,
     Message,
     SendOptions,
-    Terminated,
     free_ask,
     free_sleep,
     handler,
@@ -226,24 +225,12 @@ async def test_asynchronous_handlers_of_a_threaded_actor_stay_on_the_loop(
 def _never(message: Any) -> Any: ...
 
 
-class Watchful(Blocking):
-    @handler
-    def end(self, message: Terminated) -> None: ...
-
-
 # What a handler can do without awaiting. The rest needs a loop, and there is none in a thread.
 OF_THE_LOOP: dict[str, Callable[[Any, ActorRef[Any]], Any]] = {
     "self_ref.tell_nowait": lambda actor, _other: actor.context.self_ref.tell_nowait("x"),
     "self_ref.ask_nowait": lambda actor, _other: actor.context.self_ref.ask_nowait("x"),
     "ref.tell_nowait": lambda _actor, other: other.tell_nowait("x"),
     "ref.ask_nowait": lambda _actor, other: other.ask_nowait("x"),
-    "schedule_once": lambda actor, _other: actor.context.schedule_once(1.0, "x"),
-    "every": lambda actor, _other: actor.context.every(1.0, "x"),
-    "watch": lambda actor, other: actor.context.watch(other),
-    "unwatch": lambda actor, other: actor.context.unwatch(other),
-    "become": lambda actor, _other: actor.context.become(actor.work),
-    "unbecome": lambda actor, _other: actor.context.unbecome(),
-    "unstash_all": lambda actor, _other: actor.context.unstash_all(),
     "events.subscribe": lambda actor, _other: actor.context.system.events.subscribe(_never),
     "events.stream": lambda actor, _other: actor.context.system.events.stream(),
 }
@@ -254,11 +241,11 @@ OF_THE_LOOP: dict[str, Callable[[Any, ActorRef[Any]], Any]] = {
 async def test_what_belongs_to_the_loop_is_refused_in_a_thread(
     system: ActorSystem, what: str
 ) -> None:
-    ref: ActorRef[Any] = await system.spawn(Watchful, dispatcher="thread")
-    seen = Watchful()
+    ref: ActorRef[Any] = await system.spawn(Blocking, dispatcher="thread")
+    seen = Blocking()
     other: ActorRef[Any] = await system.spawn(lambda: seen)
 
-    def misuse(actor: Watchful) -> Any:
+    def misuse(actor: Blocking) -> Any:
         with pytest.raises(RuntimeError, match=r"tell_threadsafe.*return a program"):
             OF_THE_LOOP[what](actor, other)
 
@@ -266,34 +253,25 @@ async def test_what_belongs_to_the_loop_is_refused_in_a_thread(
     await asyncio.sleep(10.0)
     await other.stop()
     await other.join()
-    # The calls had no effect either: nothing was sent, scheduled or watched.
+    # The calls had no effect either: nothing was sent.
     assert await ref.ask(Work(how_many)) == 2
     assert [message for message in seen.seen if message == "x"] == []
 
 
-async def test_timers_and_subscriptions_are_not_cancelled_from_a_thread(
+async def test_a_subscription_is_not_cancelled_from_a_thread(
     system: ActorSystem,
 ) -> None:
     heard: list[Any] = []
     ref: ActorRef[Any] = await system.spawn(Blocking, dispatcher="thread")
     with system.events.subscribe(heard.append, Started) as subscription:
 
-        async def begin(actor: Blocking) -> Any:
-            once = actor.context.schedule_once(1.0, Work("once"))
-            return once, actor.context.every(2.0, Work("every"))
-
         def misuse(_actor: Blocking) -> Any:
-            for handle in (once, every, subscription):
-                with pytest.raises(RuntimeError, match=r"cancel: .*runs on another event loop"):
-                    handle.cancel()
+            with pytest.raises(RuntimeError, match=r"cancel: .*runs on another event loop"):
+                subscription.cancel()
 
-        once, every = await ref.ask(Work(begin))
         await ref.ask(Work(misuse))
         await system.spawn(Blocking, "heard")
-        await asyncio.sleep(2.5)
     assert len(heard) == 1
-    assert (await ref.ask(Work(everything)))[2:4] == ["once", "every"]
-    every.cancel()
 
 
 async def test_a_thread_tells_its_own_actor_and_others(system: ActorSystem) -> None:

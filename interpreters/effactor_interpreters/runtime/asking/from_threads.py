@@ -23,8 +23,10 @@ from effactor._internal.arguments import Duration
 from effactor.actors._errors import ActorStopped, Deadlock
 from effactor_interpreters.runtime.asking.ask import PendingAsk, ask_nowait, begin_waiting
 from effactor_interpreters.runtime.asking.asker import ask_seconds
+from effactor_interpreters.runtime.state.dead_letters import NOBODY
 from effactor_interpreters.runtime.state.held_sends import try_hold
 from effactor_interpreters.runtime.state.loop_checks import check_not_forked
+from effactor_interpreters.runtime.state.mailbox import why_stopped
 from effactor_interpreters.runtime.state.replies import Link, Wait, reject, settle, wait_for
 from effactor_interpreters.runtime.state.runs import acting_as
 from effactor_interpreters.runtime.state.thread_turn import turn_of_thread
@@ -44,13 +46,16 @@ def tell_from_thread(cell: Cell, message: object, options: SendOptions | None = 
     """Send a message from any thread, by scheduling the tell on the system's event loop.
 
     Raises:
-        ActorStopped: If the system has shut down, or its event loop is closed.
+        ActorStopped: If the system's event loop is closed.
     """
+    system = cell.system
+    check_not_forked(system, "tell_threadsafe")
     if try_hold(cell, message, options):
         return
-    if cell.system.is_closed:
-        # The process may be exiting. Then the event loop would never record a dead letter.
-        raise ActorStopped(cell.full_path, message, "cannot be reached: its system has shut down")
+    if system.is_closed and not system.loop.is_closed():
+        # Record the dead letter here. If the process exits, the event loop may never run again.
+        system.dead_letter(message, cell.full_path, why_stopped(cell), NOBODY)
+        return
     _call_on_actor_loop(cell, "tell_threadsafe", message, _TellFromThread(cell, message, options))
 
 
@@ -62,6 +67,7 @@ def ask_from_thread(
     Raises:
         ActorStopped: If the system's event loop is closed.
     """
+    check_not_forked(cell.system, "ask_threadsafe")
     if running_loop() is cell.system.loop:
         # The caller is on the actor's own event loop, which is a mistake. A simulation reports this
         # with its own error when we schedule a call. Schedule a no-op to trigger that error,
@@ -263,7 +269,6 @@ def _forward_cancellation(
 def _call_on_actor_loop(
     cell: Cell, what: str, message: object, function: Callable[[], None]
 ) -> None:
-    check_not_forked(cell.system, what)
     turn = turn_of_thread()
     if turn is not None and turn.cell.system is cell.system:
         function = partial(_call_as, turn.cell, function)

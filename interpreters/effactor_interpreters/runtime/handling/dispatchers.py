@@ -119,16 +119,17 @@ class Dispatcher:
 
     async def _run(self, turn: ThreadTurn, function: Callable[[], object]) -> object:
         cell = turn.cell
-        turn.future = self.executor().submit(turn.run, function)
+        future = self.executor().submit(turn.run, function)
+        turn.future = future
         cell.extras.thread_turn = turn
         try:
             await turn.serve()
         finally:
             cell.extras.thread_turn = None
-            if not turn.future.done() and not turn.future.cancel():
+            if not future.done() and not future.cancel():
                 self._log_abandoned(turn)
             turn.end()
-        return turn.future.result()
+        return future.result()
 
     def _log_abandoned(self, turn: ThreadTurn) -> None:
         system = turn.cell.system

@@ -497,6 +497,8 @@ class Shutdown(Part):
         self._finish_closing()
 
     def _finish_closing(self) -> None:
+        if self.phase is ShutdownPhase.CLOSED:
+            return  # forcing the last actor to stop has already brought us here
         self.phase = ShutdownPhase.CLOSED
         self._system.is_closed = True
         for part in self._system.parts:

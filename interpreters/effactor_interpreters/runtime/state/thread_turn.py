@@ -64,7 +64,7 @@ class ThreadTurn:
         cell: The actor, or the worker of a pool, or the cell of one overlapping handler.
         envelope: The message that is being handled. None in a hook.
         thread: The id of the thread, while it runs the function. Otherwise None.
-        future: The executor's future for the function. The dispatcher sets it.
+        future: The executor's future. The dispatcher sets it, and `end` removes it.
     """
 
     future: Future[Any]
@@ -191,6 +191,7 @@ class ThreadTurn:
     def end(self) -> None:
         """Refuse further work, and wake the thread if it still waits."""
         self._is_over = True
+        del self.future  # its callback refers to us, and that cycle would keep the message alive
         answer = self._answer
         if answer is not None and not answer.done():
             answer.set_exception(self._too_late())

@@ -22,6 +22,7 @@ from typing import TYPE_CHECKING, Any, Final, ParamSpec, TypeVar, final
 
 from typing_extensions import override
 
+from effactor._internal.shown_errors import get_logger
 from effactor.programs._exits import Died, Succeeded
 from effactor_interpreters.storage.forks import never_finalize, watch_forks
 
@@ -30,6 +31,8 @@ if TYPE_CHECKING:
 
 A = TypeVar("A")
 P = ParamSpec("P")
+
+_LOG: Final = get_logger("effactor.actor")
 
 _SECONDS_BETWEEN_LOOKS: Final = 1.0
 """How often a caller checks that the loop is open. A loop that closes drops its tasks silently."""
@@ -206,9 +209,27 @@ def _stopper_of(loop: asyncio.AbstractEventLoop) -> Callable[[], None]:
 def _serve(loop: asyncio.AbstractEventLoop, at_end: Callable[[], Awaitable[None]] | None) -> None:
     # The runner cancels the remaining tasks at the end, and closes the loop.
     with asyncio.Runner(loop_factory=lambda: loop) as runner:
-        runner.get_loop().run_forever()
+        _run_until_stopped(runner.get_loop())
         if at_end is not None:
             loop.run_until_complete(at_end())
+
+
+def _run_until_stopped(loop: asyncio.AbstractEventLoop) -> None:
+    """Run *loop*, also after an exception that would end the process if this were its main thread.
+
+    Here the exception would end only the loop, in silence, while other threads still need it.
+    """
+    while True:
+        try:
+            loop.run_forever()
+        except (SystemExit, KeyboardInterrupt) as error:
+            _LOG.exception(
+                "%s cannot end the process from the event loop's background thread, so the loop "
+                "goes on; if a handler has raised it, its actor has stopped",
+                type(error).__name__,
+            )
+        else:
+            return
 
 
 def _refuse_gevent() -> None:

@@ -1,0 +1,243 @@
+"""The end of a synchronous process: its system shuts down, and no message vanishes."""
+
+from __future__ import annotations
+
+import subprocess
+import sys
+from textwrap import dedent
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+import pytest
+from waiting import TIMEOUT
+
+if TYPE_CHECKING:
+    from pathlib import Path
+
+pytestmark = pytest.mark.process
+
+# Each mailer is held up until the shutdown has begun. So its messages are really handled at exit.
+_PROGRAM: Final = """
+import asyncio, atexit, os, signal, sys, threading, time
+from effactor import Actor, ActorSystem, free_thread
+
+def say(text):
+    os.write(1, f"{text}\\n".encode())
+
+def wait_for_shutdown():
+    while "closing" not in repr(system):
+        time.sleep(0.01)
+
+class Mailer(Actor, dispatcher="thread"):
+    def on_receive(self, letter):
+        wait_for_shutdown()
+        return letter(self) if callable(letter) else say(letter)
+
+    def on_stopped(self):
+        say("closed")
+
+def start(**options):
+    return system.block_on(system.spawn(Mailer, **options))
+
+system = ActorSystem(dispatchers={"smtp": 2}, store=os.environ.get("STORE"))
+"""
+
+
+class Ended(NamedTuple):
+    code: int
+    lines: list[str]
+    log: str
+
+
+def run(main: str, **environment: str) -> Ended:
+    command = [sys.executable, "-W", "error", "-c", _PROGRAM + dedent(main)]
+    ended = subprocess.run(
+        command, capture_output=True, text=True, timeout=TIMEOUT, env=environment, check=False
+    )
+    return Ended(ended.returncode, ended.stdout.splitlines(), ended.stderr)
+
+
+_CTRL_C: Final = """
+signal.signal(signal.SIGINT, signal.default_int_handler)
+async def wait_for_ever():
+    signal.pthread_kill(threading.main_thread().ident, signal.SIGINT)
+    try:
+        await asyncio.Event().wait()
+    finally:
+        cancelled.set()
+cancelled = threading.Event()
+try:
+    system.block_on(wait_for_ever())
+finally:
+    cancelled.wait()
+"""
+
+
+@pytest.mark.parametrize(
+    ("end", "code", "last_line"),
+    [
+        pytest.param("", 0, [], id="the end of main"),
+        pytest.param("sys.exit(3)", 3, [], id="sys.exit"),
+        pytest.param("raise KeyError('boom')", 1, ["KeyError: 'boom'"], id="an exception"),
+        pytest.param(_CTRL_C, -2, ["KeyboardInterrupt"], id="Ctrl-C"),
+    ],
+)
+def test_accepted_messages_are_handled_however_main_ends(
+    end: str, code: int, last_line: list[str]
+) -> None:
+    ended = run(f"mailer = start()\nfor letter in 'abc': mailer.tell_threadsafe(letter)\n{end}")
+    assert ended.lines == ["a", "b", "c", "closed"]
+    assert ended.code == code
+    assert ended.log.splitlines()[-1:] == last_line
+
+
+def test_so_they_are_in_each_kind_of_thread_and_with_what_they_send() -> None:
+    ended = run("""
+        last = start()
+        mailers = [start(), start(dispatcher="smtp"), start(concurrency=2)]
+        for mailer in mailers:
+            mailer.tell_threadsafe("handled")
+            mailer.tell_threadsafe(lambda _: free_thread(say, "in a step"))
+            mailer.tell_threadsafe(lambda _: last.tell_threadsafe("told"))
+            mailer.tell_threadsafe(lambda _: last.ask_threadsafe("asked").result())
+            mailer.tell_threadsafe(lambda _: system.block_on(last.ask("awaited")))
+    """)
+    expected = ["handled", "in a step", "told", "asked", "awaited"] * 3 + ["closed"] * 4
+    assert sorted(ended.lines) == sorted(expected)
+    assert ended.log == ""
+
+
+def test_a_persistent_actor_stores_what_it_handles_at_exit(tmp_path: Path) -> None:
+    main = """
+        class Counter(Actor, persistent="counter", dispatcher="thread"):
+            total = 0
+            def on_receive(self, message):
+                wait_for_shutdown()
+                self.total += 1
+                say(self.total)
+            def save_state(self):
+                return self.total
+            def load_state(self, total):
+                self.total = total
+
+        system.block_on(system.spawn(Counter, "counter")).tell_threadsafe("count")
+    """
+    store = str(tmp_path / "store.db")
+    assert [run(main, STORE=store) for _ in range(2)] == [(0, ["1"], ""), (0, ["2"], "")]
+
+
+def test_a_thread_of_the_application_uses_the_system_after_main_has_ended() -> None:
+    ended = run("""
+        def after_main():
+            threading.main_thread().join()
+            system.block_on(mailer.tell("late, but accepted"))
+
+        mailer = start()
+        threading.Thread(target=after_main).start()
+    """)
+    assert ended == (0, ["late, but accepted", "closed"], "")
+
+
+def test_a_later_function_of_atexit_still_uses_the_system() -> None:
+    ended = run("""
+        mailer = start()
+        atexit.register(mailer.tell_threadsafe, "told")
+        atexit.register(lambda: system.block_on(mailer.tell("awaited")))
+    """)
+    assert ended == (0, ["awaited", "told", "closed"], "")
+
+
+def test_what_an_earlier_function_of_atexit_sends_is_refused_or_logged() -> None:
+    ended = run("""
+        def too_late():
+            system.block_on(system.shutdown())
+            for ask in (lambda: system.block_on(a.ask(1)), lambda: a.ask_threadsafe(1).result()):
+                try:
+                    ask()
+                except Exception as error:
+                    say(type(error).__name__)
+            system.block_on(a.tell("awaited"))
+            b.tell_threadsafe("told")
+            os._exit(0)  # the event loop gets no further turn
+
+        sys.setswitchinterval(10)
+        atexit.register(too_late)
+        a, b = start(), start()
+    """)
+    assert ended.lines == ["closed", "closed", "ActorStopped", "ActorStopped"]
+    assert "unhandled message 'awaited'" in ended.log
+    assert "unhandled message 'told'" in ended.log
+
+
+def test_no_system_starts_while_the_process_exits() -> None:
+    ended = run("atexit.register(start)")
+    assert "block_on: the process is exiting" in ended.log
+
+
+def test_threads_that_outlast_the_timeout_do_not_delay_the_exit_and_are_logged() -> None:
+    ended = run("""
+        have_begun = threading.Barrier(4)
+        def hang(*_):
+            have_begun.wait()
+            try:
+                threading.Event().wait()
+            finally:
+                say("never")
+
+        class Hanging(Actor):
+            def on_receive(self, function):
+                return function()
+
+        for dispatcher in ("thread", "smtp"):
+            system.block_on(system.spawn(Hanging, dispatcher=dispatcher)).tell_threadsafe(hang)
+        system.block_on(system.spawn(Hanging)).tell_threadsafe(lambda: free_thread(hang))
+        have_begun.wait()
+        system.block_on(system.shutdown(timeout=0))
+    """)
+    assert ended.code == 0
+    assert ended.lines == []
+    assert ended.log.count("without its finally blocks") == 3
+
+
+def test_a_forked_process_is_refused_and_leaves_the_system_to_its_parent() -> None:
+    ended = run("""
+        import warnings
+        warnings.simplefilter("ignore", DeprecationWarning)  # for a fork beside threads
+        mailer = start()
+        mailer.tell_threadsafe("once")
+        if os.fork() == 0:
+            awaited = lambda letter: system.block_on(mailer.ask(letter))
+            for send in (awaited, mailer.tell_threadsafe, mailer.ask_threadsafe):
+                try:
+                    send("of the child")
+                except RuntimeError as error:
+                    say("forked" in str(error))
+            sys.exit()
+        os.wait()
+    """)
+    assert ended == (0, ["True", "True", "True", "once", "closed"], "")
+
+
+def test_a_system_that_has_not_started_can_start_in_each_forked_process() -> None:
+    ended = run("""
+        if os.fork() != 0:
+            os.wait()
+        start().tell_threadsafe("sent")
+    """)
+    assert ended == (0, ["sent", "closed"] * 2, "")
+
+
+@pytest.mark.parametrize("dispatcher", ["thread", None])
+def test_sys_exit_in_a_handler_stops_only_its_actor(dispatcher: str | None) -> None:
+    ended = run(f"""
+        class Quitting(Actor):
+            def on_receive(self, message):
+                sys.exit(5)
+
+        mailer = start()
+        mailer.tell_threadsafe("before")
+        quitting = system.block_on(system.spawn(Quitting, dispatcher={dispatcher!r}))
+        say(type(quitting.ask_threadsafe("quit").exception(20)).__name__)
+        mailer.tell_threadsafe("after")
+    """)
+    assert ended.lines == ["ActorStopped", "before", "after", "closed"]
+    assert "SystemExit cannot end the process" in ended.log
