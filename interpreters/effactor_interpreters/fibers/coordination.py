@@ -12,9 +12,19 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, ClassVar, Final, TypeAlias
 from weakref import WeakKeyDictionary
 
+from typing_extensions import override
+
 from effactor._internal.arguments import check_type
 from effactor.coordination._deferred import DeferredComplete, DeferredGet, DeferredIsDone
-from effactor.coordination._queue import Queue, QueueDone, QueueGet, QueueJoin, QueuePut, QueueSize
+from effactor.coordination._queue import (
+    Queue,
+    QueueDone,
+    QueueGet,
+    QueueJoin,
+    QueuePut,
+    QueueSize,
+    QueueState,
+)
 from effactor.coordination._semaphore import (
     SemaphoreAcquire,
     SemaphoreAvailable,
@@ -22,6 +32,7 @@ from effactor.coordination._semaphore import (
     format_permits,
 )
 from effactor.programs._exits import FailedWith
+from effactor_interpreters.fibers.cleanups import next_moment
 from effactor_interpreters.fibers.exception_notes import LOG
 from effactor_interpreters.fibers.limits import Limits
 from effactor_interpreters.fibers.outcomes import Marker, OperationFailed
@@ -29,11 +40,11 @@ from effactor_interpreters.fibers.signal_types import check_signal_type, convert
 
 if TYPE_CHECKING:
     from collections import OrderedDict
-    from collections.abc import Callable
+    from collections.abc import Callable, Iterator
 
     from effactor.coordination._deferred import DeferredState
     from effactor.coordination._handle import CoordinationHandle
-    from effactor.coordination._queue import QueueEntry, QueueState
+    from effactor.coordination._queue import QueueEntry
     from effactor.coordination._semaphore import SemaphoreState
     from effactor.programs._signals import Signal
     from effactor_interpreters.fibers.fiber import Fiber
@@ -43,9 +54,36 @@ WRONG_SIGNAL_TYPE: Final = Marker("WRONG_SIGNAL_TYPE")
 
 
 class Signals(Queue[Any]):  # type: ignore[misc]  # pyright: ignore[reportGeneralTypeIssues]
-    """The queue of all signals with one name. Traces and errors call it "signal", not "queue"."""
+    """The queue of all signals with one name. Traces and errors call it "signal", not "queue".
+
+    Its state belongs to the name, so all handles with that name share it.
+    """
 
     _KIND: ClassVar[str] = "signal"
+
+
+class _SignalState(QueueState["WaitInLine"]):
+    """The values and waiters of one signal name. It removes itself when it has neither."""
+
+    __slots__ = ("_name", "_states")
+
+    def __init__(self, name: str, states: dict[str, _SignalState]) -> None:
+        super().__init__(None, by_priority=False)
+        self._name = name
+        self._states = states
+
+    @override
+    def put(self, item: object, priority: float) -> QueueEntry:
+        # An interrupted receiver may give its value back to a later state of this name. So number
+        # the values across all states, which keeps them in the order of sending.
+        self._serial = next_moment()
+        return super().put(item, priority)
+
+    @override
+    def settle(self) -> Iterator[tuple[WaitInLine, QueueEntry | None]]:
+        yield from super().settle()
+        if not self.items and not self.getters and self._states.get(self._name) is self:
+            del self._states[self._name]
 
 
 class Contents:
@@ -59,36 +97,43 @@ class Contents:
 
     def __init__(self) -> None:
         self._rules: WeakKeyDictionary[CoordinationHandle, Any] = WeakKeyDictionary()
-        self._signals: dict[str, Signals] = {}
+        self._signals: dict[str, _SignalState] = {}
         self.limits: Final = Limits()
 
     def __len__(self) -> int:
-        """Return how many queues, deferreds and semaphores have state here."""
-        return len(self._rules)
+        """Return how many queues, deferreds, semaphores and signal names have state here."""
+        return len(self._rules) + len(self._signals)
 
     def of(self, handle: CoordinationHandle) -> Any:
         """Return the state of a queue, deferred or semaphore, creating it on first use."""
+        if type(handle) is Signals:
+            return self._state_of_signal(str(handle.name))
         rules = self._rules.get(handle)
         if rules is None:
             rules = handle._empty_contents()
             self._rules[handle] = rules
         return rules
 
+    def _state_of_signal(self, name: str) -> _SignalState:
+        if name not in self._signals:
+            self._signals[name] = _SignalState(name, self._signals)
+        return self._signals[name]
+
     def signals(self, name: str) -> Signals:
         """Return the queue for the signals called *name*."""
         check_type("signal", "name", name, str, "a string")
-        return self._signals.setdefault(name, Signals(name=name))
+        return Signals(name=name)
 
     def awaited_signals(self) -> list[str]:
         """Return the names of the signals that some fiber is waiting for."""
-        return [name for name, queue in self._signals.items() if self.of(queue).getters]
+        return [name for name, state in self._signals.items() if state.getters]
 
     def forget_waiters_of(self, owner: object) -> None:
         """Remove all waiting fibers that belong to a crashed actor or run.
 
         Their permits are not released, because a crash does not run finalizers.
         """
-        for rules in list(self._rules.values()):
+        for rules in [*self._rules.values(), *self._signals.values()]:
             for line in rules.wait_queues():
                 for waiter in [waiter for waiter in line if waiter.fiber.owner is owner]:
                     del line[waiter]
@@ -221,7 +266,13 @@ def receive_signal(operation: Signal[Any], fiber: Fiber) -> Any:
     while rules.items:
         value = value_of_signal(operation, rules.take().item)
         if value is not WRONG_SIGNAL_TYPE:
+            settle(rules)
             return value
+
+    def give_back(entry: QueueEntry) -> None:
+        # `rules` is gone if this was the last value and the last waiter, so look it up again.
+        current: QueueState[WaitInLine] = fiber.owner.coordination.of(queue)
+        _undo(current, current.give_back, entry)
 
     def serve(entry: QueueEntry) -> None:
         value = value_of_signal(operation, entry.item)
@@ -231,7 +282,7 @@ def receive_signal(operation: Signal[Any], fiber: Fiber) -> Any:
             rules.getters[wait] = None
             rules.getters.move_to_end(wait, last=False)
         else:
-            fiber.resume(value, partial(_undo, rules, rules.give_back, entry))
+            fiber.resume(value, partial(give_back, entry))
 
     def describe() -> str:
         return f"the {queue._describe()}"
