@@ -11,7 +11,7 @@ import threading
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import pytest
 
@@ -21,21 +21,28 @@ from effactor import (
     ActorSystem,
     Do,
     Message,
+    Middleware,
     Program,
+    SendOptions,
     free_ask,
     free_call,
     free_sleep,
     free_wait_for_signal,
     pool,
     program,
+    recurs,
     traverse,
     zip_,
 )
-from effactor.actors import MemoryMailbox
+from effactor.actors import CancellationToken, MemoryMailbox
 from effactor.brokers import MemoryBroker
 from effactor.durable import Durable
 from effactor.interpreters import Simulation, simulate
+from effactor.middleware import RetryMiddleware
 from effactor.topics import Subscription, free_publish, topic
+
+if TYPE_CHECKING:
+    from collections.abc import AsyncIterator
 
 LINES = Path(__file__).read_text(encoding="utf-8").splitlines()
 
@@ -346,3 +353,65 @@ async def test_a_handler_that_blocks_the_event_loop_is_named(
 
 def test_a_system_that_has_not_started_has_a_dump() -> None:
     assert dumped(ActorSystem("new")) == "/new (actors: 0, waiting messages: 0)\n"
+
+
+class Passes(Middleware):
+    async def on_receive(self, ctx: Any, message: Any, next_fn: Any) -> Any:
+        return await next_fn(ctx, message)
+
+
+class SavedLocked(Locked, persistent="locked"):
+    def save_state(self) -> int:
+        return 0
+
+    def load_state(self, state: int) -> None:
+        pass
+
+
+class StreamsLocked(Actor[Any]):
+    async def on_receive(self, message: Any) -> AsyncIterator[None]:
+        yield await Locked().on_receive(message)
+
+
+class RunsProgram(Actor[Any]):
+    @program
+    def on_receive(self, message: Any) -> Do[None]:
+        yield from free_sleep(1000)  # program
+
+
+class AwaitsProgram(Actor[Any]):
+    async def on_receive(self, message: Any) -> None:
+        await self.context.run_free(free_sleep(1000))  # awaits
+
+
+@pytest.mark.parametrize("system_options", [{"slow": 10}, {}, {"slow": 10, "propagate": True}])
+@pytest.mark.parametrize(
+    ("actor", "options", "mark"),
+    [
+        (Locked, {}, "lock"),
+        (Locked, {"middlewares": [Passes(), RetryMiddleware(recurs(1), OSError)]}, "lock"),
+        (Locked, {"concurrency": 2}, "lock"),
+        (Locked, {"reentrant": True}, "lock"),
+        (pool(Locked, 2), {}, "lock"),
+        (SavedLocked, {}, "lock"),
+        (StreamsLocked, {}, "lock"),
+        (RunsProgram, {}, "program"),
+        (AwaitsProgram, {}, "awaits"),
+    ],
+)
+def test_the_line_of_a_handler_is_shown_whatever_wraps_the_handler(
+    system_options: dict[str, Any], actor: Any, options: dict[str, Any], mark: str
+) -> None:
+    async def scenario() -> str:
+        async with ActorSystem(store="state.db", **system_options) as system:
+            ref = await system.spawn(actor, "teller", **options)
+            limited = SendOptions(id="1", time_to_live=100, cancellation=CancellationToken())
+            asking = asyncio.ensure_future(ref.ask(Get(), timeout=100, options=limited))
+            await asyncio.sleep(1)
+            text = dumped(system)
+            await end(system, asking)
+        return text
+
+    run = simulate(scenario)
+    assert run.error is None
+    assert re.search(rf"^  /teller\S* waits .* {at(mark)}", run.value, re.MULTILINE)

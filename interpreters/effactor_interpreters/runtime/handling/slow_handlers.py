@@ -10,10 +10,9 @@ from typing import TYPE_CHECKING, Any, final
 
 from effactor._internal.quoting import class_of
 from effactor_interpreters.runtime.state.envelope import envelope_of
-from effactor_interpreters.runtime.turns.current_task import Steps, coroutine
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Coroutine
+    from collections.abc import Callable, Coroutine, Generator
 
     from effactor_interpreters.runtime.state.cell import Cell
 
@@ -66,23 +65,34 @@ class StepTimer:
 
     async def awaiting(self, work: Coroutine[Any, Any, Any]) -> Any:
         """Await a handler's coroutine, timing each stretch between two suspensions."""
-        return await self._steps(work)
+        return await _TimedSteps(self, work)
 
-    @coroutine
-    def _steps(self, work: Coroutine[Any, Any, Any]) -> Steps[Any]:
-        step: Callable[[Any], object] = work.send
-        argument: object = None
-        while True:
-            try:
-                waited = self.run(step, argument)
-            except StopIteration as end:
-                return end.value
-            try:
-                argument = yield waited
-                step = work.send
-            except GeneratorExit:
-                work.close()
-                raise
-            except BaseException as error:
-                step = work.throw
-                argument = error
+
+@final
+@dataclass(eq=False, repr=False, slots=True)
+class _TimedSteps:
+    """Runs each step of a coroutine through a `StepTimer`.
+
+    This is a class and not a generator function, so that `frames_of` can find the coroutine.
+    """
+
+    _timer: StepTimer
+    _work: Coroutine[Any, Any, Any]
+
+    def __await__(self) -> Generator[Any, Any, Any]:
+        return self
+
+    def __iter__(self) -> Generator[Any, Any, Any]:  # noqa: PYI058 - it has `send` and `throw`
+        return self
+
+    def __next__(self) -> object:
+        return self._timer.run(self._work.send, None)
+
+    def send(self, value: object) -> object:
+        return self._timer.run(self._work.send, value)
+
+    def throw(self, *error: object) -> object:
+        return self._timer.run(self._work.throw, *error)
+
+    def close(self) -> None:
+        self._work.close()
