@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from worlds import FakeClockLoop
+from worlds import FakeClockLoop, World
 
 from effactor import (
     Actor,
@@ -83,6 +83,39 @@ def test_messages_to_many_lost_actors_are_counted_together(
         f"/shop/0: 2 unhandled messages in total {why}",
         f"other actors: 3 unhandled messages in total {why}",
     ]
+
+
+def test_each_hour_logs_dead_letters_anew_and_has_its_own_bound(
+    world: World, caplog: pytest.LogCaptureFixture
+) -> None:
+    async def stopped(system: ActorSystem, name: str) -> ActorRef[str]:
+        ref = await system.spawn(Late, name)
+        await ref.stop()
+        await ref.join()
+        return ref
+
+    async def main(system: ActorSystem) -> list[list[str]]:
+        billing = await stopped(system, "billing")
+        hours: list[list[str]] = []
+        for hour in range(3):
+            caplog.clear()
+            await billing.tell("hello")
+            for number in range(110):
+                await (await stopped(system, f"{hour}-{number}")).tell("hello")
+            await asyncio.sleep(3500)
+            await billing.tell("hello")  # within the hour
+            await asyncio.sleep(200)
+            hours.append(caplog.messages)
+        return hours
+
+    first, *later = world.run(main)
+    assert len(first) == 101
+    why = "(the actor has stopped or never existed)"
+    for lines in later:
+        assert lines[0] == f"/sim/billing: 2 unhandled messages in total {why}"
+        assert lines[1] == f"other actors: 11 unhandled messages in total {why}"
+        assert lines[2].startswith("/sim/billing: unhandled message 'hello'")
+        assert len(lines) == 103
 
 
 class Late(Actor[str]):

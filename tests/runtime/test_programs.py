@@ -26,6 +26,7 @@ from effactor import (
     Succeeded,
     events,
     free_ask,
+    free_self,
     free_tell,
     handler,
     pure,
@@ -309,3 +310,11 @@ def test_nothing_global_keeps_a_system(world: World) -> None:
 
 def test_the_package_says_that_it_is_typed() -> None:
     assert files(effactor).joinpath("py.typed").is_file()
+
+
+async def test_runs_with_ever_new_names_have_distinct_paths_and_share_a_counter(
+    system: ActorSystem, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("effactor_interpreters.runtime.state.system._MAX_COUNTED_NAMES", 2)
+    paths = [(await system.run_free(free_self().named(name))).path for name in "abcdca"]
+    assert paths == ["/a#1", "/b#1", "/c#1", "/d#2", "/c#3", "/a#2"]

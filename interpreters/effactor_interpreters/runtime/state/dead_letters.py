@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import gc
 import logging
+import math
 import sys
 from asyncio import CancelledError
 from collections import Counter, deque
@@ -22,6 +23,7 @@ from effactor_interpreters.runtime.state.replies import handler_failed, reject, 
 
 if TYPE_CHECKING:
     from asyncio import Future
+    from collections.abc import Callable
 
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.envelope import MessageEnvelope
@@ -184,23 +186,31 @@ def emit_dropped(envelope: MessageEnvelope, error: BaseException) -> None:
 
 
 _MAX_TARGETS: Final = 100
-"""The maximum number of actors for which we count lost messages separately.
+"""The maximum number of actors for which we count lost messages separately in one period.
 
 All further actors share one counter.
 """
 
+_PERIOD: Final = 3600.0  # seconds
+
 
 @final
 class LostMessages:
-    """Counts lost messages per actor and cause, and logs only the first of each group."""
+    """Counts lost messages per actor and cause, and logs only the first of each group.
 
-    def __init__(self) -> None:
+    The counts start again each hour, so the log is bounded but never falls silent for good. The
+    next loss ends the hour. A timer would do it sooner, but would be an event of each simulation.
+    """
+
+    def __init__(self, clock: Callable[[], float]) -> None:
+        self._clock = clock
+        self._period_ends_at = -math.inf
         # The number of recent dead letters for each `(target, cause)` pair.
         self._counts = Counter[tuple[str, str]]()
 
     def add(self, log: logging.Logger, dead_letter: DeadLetter, cause: str) -> None:
         """Count a dead letter; *cause* is one of the constants of this module."""
-        if self._count(dead_letter.target, cause) > 1:
+        if self._count(log, dead_letter.target, cause) > 1:
             return
         reason = dead_letter.reason
         if cause in {NOBODY, UNSTARTED}:
@@ -210,16 +220,22 @@ class LostMessages:
 
     def add_stop(self, log: logging.Logger, target: str, reason: str) -> None:
         """Count a request to stop an actor that has never existed."""
-        if self._count(target, _NOBODY_TO_STOP) == 1:
+        if self._count(log, target, _NOBODY_TO_STOP) == 1:
             log.warning("%s: cannot stop the actor, because it %s", target, reason)
 
     def is_new(self, target: str) -> bool:
         """Return whether *target* would be logged for the first time as a missing actor."""
+        if self._clock() >= self._period_ends_at:
+            return True
         is_known = (target, NOBODY) in self._counts or (target, _NOBODY_TO_STOP) in self._counts
         return not is_known and len(self._counts) < _MAX_TARGETS
 
-    def _count(self, target: str, cause: str) -> int:
-        """Count one more loss, and return how many there have been of its kind."""
+    def _count(self, log: logging.Logger, target: str, cause: str) -> int:
+        """Count one more loss, and return how many of its kind this period has had."""
+        now = self._clock()
+        if now >= self._period_ends_at:
+            self.log_totals(log)
+            self._period_ends_at = now + _PERIOD
         key = (target, cause)
         if key not in self._counts and len(self._counts) >= _MAX_TARGETS:
             key = ("other actors", cause)
@@ -227,7 +243,7 @@ class LostMessages:
         return self._counts[key]
 
     def log_totals(self, log: logging.Logger) -> None:
-        """Log how many messages were lost in total. Called at shutdown."""
+        """Log how many messages were lost. Called after each period, and at shutdown."""
         for (target, cause), number in self._counts.items():
             if number > 1:
                 log.warning("%s: %d unhandled messages in total (%s)", target, number, cause)
