@@ -207,6 +207,8 @@ class UnhandledEffect(EffactorError):
 class NoInterpreter(EffactorError):
     """This interpreter does not support the operation.
 
+    A program cannot catch this error. Its run is interrupted, runs its finalizers, and raises it.
+
     Attributes:
         operation: The operation, as text.
         interpreter: The interpreter, as text.

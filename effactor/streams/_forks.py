@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
 from typing_extensions import override
 
 from effactor.programs._do import Do, program
-from effactor.programs._errors import has_failed_cleanup
+from effactor.programs._errors import FiberInterrupted, has_failed_cleanup
 from effactor.programs._exits import Died, FailedWith, Succeeded
 from effactor.programs._operation import InternalOperation
 from effactor.programs._parallel import gather
@@ -77,7 +77,7 @@ class Forks:
         while not self.ended:
             yield from AwaitFork(self)
         key, end = self.ended.popleft()
-        del self.fibers[key]
+        fiber = self.fibers.pop(key)
         self._before_pull.pop(key, None)
         match end:
             case Succeeded(value):
@@ -87,9 +87,9 @@ class Forks:
             case Died(defect):
                 raise defect
             case _:
-                # This is unreachable: only an interrupted fiber could get here, and `stop` removes
-                # the fibers that it interrupts.
-                raise AssertionError(end)
+                # `stop` removes the fibers that it interrupts. So this fiber has met a refusal,
+                # which has interrupted the run, and the stream is in an uninterruptible section.
+                raise FiberInterrupted(fiber.name)
 
     @program
     def stop(self, *keys: Hashable) -> Do[None, Any, Any]:

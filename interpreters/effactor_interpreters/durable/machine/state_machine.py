@@ -120,7 +120,6 @@ if TYPE_CHECKING:
     from effactor_interpreters.durable.records.events import EventKind
     from effactor_interpreters.durable.records.programs import ProgramCall, Programs
     from effactor_interpreters.durable.records.steps import DurableStep
-    from effactor_interpreters.fibers.outcomes import WorkflowRefused
     from effactor_interpreters.fibers.own_interpreters import Request
 
 DAMAGED: Final = "its journal is damaged; restore the file, or terminate the run"
@@ -983,7 +982,7 @@ class Machine:
         self._problem = raised
         return True
 
-    def refuse_program(self, fiber: Fiber, refusal: WorkflowRefused) -> None:
+    def refuse_program(self, fiber: Fiber, refusal: Exception) -> None:
         """Make the run stuck, because its code does something that durable runs forbid.
 
         This is called when changed code replays an event that the old code processed without error.

@@ -20,8 +20,8 @@ from effactor_interpreters.durable.performing.performer import causes_of
 from effactor_interpreters.durable.records.logged_errors import traceback_of
 from effactor_interpreters.durable.records.steps import is_call
 from effactor_interpreters.fibers import frames
-from effactor_interpreters.fibers.catching import fiber_and_ancestors, frames_of
-from effactor_interpreters.fibers.outcomes import WorkflowRefused
+from effactor_interpreters.fibers.ancestry import fiber_and_ancestors, frames_of
+from effactor_interpreters.fibers.outcomes import REFUSALS, WorkflowRefused
 from effactor_interpreters.fibers.synchronous import error_of
 from effactor_interpreters.fibers.timeouts import TimeoutWait
 from effactor_interpreters.fibers.unretried import why_not_retried
@@ -129,7 +129,7 @@ def with_explanation(
     # When a `retry` declines to retry an exception, it adds a note with the reason. But the run
     # gets stuck before the exception reaches the enclosing `retry` blocks, so we add their notes
     # here.
-    if not uncaught.is_declared and type(error) is not WorkflowRefused:
+    if not uncaught.is_declared and not isinstance(error, REFUSALS):
         for each in fiber_and_ancestors(fiber):
             frames.note_enclosing_retries(each, error)
     held = _with_cause(held._replace(traceback=traceback_of(error)), uncaught, ended, error_guard)
@@ -150,7 +150,9 @@ def _with_cause(
 ) -> HeldException:
     error = uncaught.error
     or_fail = "" if held.is_in_cleanup else _OR_FAIL
-    if type(error) is WorkflowRefused:
+    # A step raises a refusal only if it runs a program of its own, and `resume` can repeat it.
+    is_from_step = ended is not None and ended.has_raised(error)
+    if isinstance(error, REFUSALS) and not is_from_step:
         cause = text_of_refusal(uncaught.fiber, error)
         return held._replace(cause=cause, way_out=_DEPLOY + or_fail, is_resumable=False)
 
@@ -211,9 +213,10 @@ def stuck_at_step(
     return CodeMismatch(run, reason, step.position).allowing(" ".join(verbs))
 
 
-def text_of_refusal(fiber: Fiber, refusal: WorkflowRefused) -> str:
+def text_of_refusal(fiber: Fiber, refusal: Exception) -> str:
     """Return the text of *refusal*, with the line of user code that *fiber* is executing."""
-    frame = None if refusal.has_line else user_frame_of(fiber)
+    has_line = isinstance(refusal, WorkflowRefused) and refusal.has_line
+    frame = None if has_line else user_frame_of(fiber)
     if frame is None:
         return str(refusal)
     return f"at line {frame.f_lineno} of {frame.f_code.co_filename}, {refusal}"

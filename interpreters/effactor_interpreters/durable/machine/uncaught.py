@@ -65,26 +65,19 @@ from effactor.actors._errors import HandlerFailed
 from effactor.programs._errors import is_one_of
 from effactor.programs._exits import Died, FailedWith
 from effactor_interpreters.durable.records.events import Unwinding
-from effactor_interpreters.fibers import frames
-from effactor_interpreters.fibers.catching import (
-    fiber_and_ancestors,
-    frames_of,
-    is_caught,
-    is_undeclared,
-)
+from effactor_interpreters.fibers.ancestry import ancestors, fiber_and_ancestors
+from effactor_interpreters.fibers.catching import is_caught, is_undeclared
 from effactor_interpreters.fibers.outcomes import (
     DEFECT,
     FAILURE,
+    REFUSALS,
     Interruption,
     StoredError,
-    WorkflowRefused,
     as_exception,
 )
-from effactor_interpreters.fibers.parallel import group_of
+from effactor_interpreters.fibers.refusals import end_enclosing_groups, interrupt_run
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
-
     from effactor_interpreters.durable.machine.journal_comparison import ReactionRecorder
     from effactor_interpreters.durable.records.events import JournalEvent
     from effactor_interpreters.fibers.durable_branches import ErrorAction
@@ -190,9 +183,9 @@ class Uncaught(NamedTuple):
 
     @property
     def is_from_fork(self) -> bool:
-        """Whether the exception was raised in a fork. Always False for `WorkflowRefused`."""
+        """Whether the exception was raised in a fork. Always False for a refusal."""
         *_, outermost = fiber_and_ancestors(self.fiber)
-        return outermost.is_fork and type(self.error) is not WorkflowRefused
+        return outermost.is_fork and not isinstance(self.error, REFUSALS)
 
 
 class CatchQuestion(NamedTuple):
@@ -221,7 +214,7 @@ class GuardedRun(Protocol):
         """Make the run stuck. Return False if the exception should propagate instead."""
         ...
 
-    def refuse_program(self, fiber: Fiber, refusal: WorkflowRefused) -> None:
+    def refuse_program(self, fiber: Fiber, refusal: Exception) -> None:
         """Make the run stuck, because its code does something that durable runs forbid.
 
         This is called during a replay, if changed code breaks a rule at an event that the old code
@@ -409,7 +402,7 @@ class RunErrorGuard:
 
     def on_replaced(self, fiber: Fiber, defect: BaseException) -> None:
         """Record that an interrupt has replaced the exception *defect* before it was caught."""
-        *_, root = _ancestors(fiber)
+        *_, root = ancestors(fiber)
         if root.interrupted and not fiber.cleanup:
             # The whole run is being cancelled, so there is no reason to make it stuck.
             self.let_propagate(defect)
@@ -419,15 +412,11 @@ class RunErrorGuard:
     def fail_run(self, fiber: Fiber, error: BaseException) -> None:
         """Interrupt the whole run, and make it fail with *error*.
 
-        This is used for errors in cleanup code, and for `WorkflowRefused` errors.
+        This is used for errors in cleanup code, and for refusals.
         """
         self._recorder.found.final_errors += 1
         self.final_errors.append(error)
-        # Interrupt the root fiber, and also each fork that contains *fiber*. Interrupting only the
-        # root would stop those forks too, but not immediately.
-        for each in _ancestors(fiber):
-            if (each.parent is None or each.is_fork) and not _has_begun_in_cleanup(each):
-                each.interrupt()
+        interrupt_run(fiber)
 
     def repeats_attempt(self, position: str) -> bool:
         """Return whether an operator has granted an extra attempt to the `retry` at *position*.
@@ -460,8 +449,8 @@ class RunErrorGuard:
         kind = DEFECT if isinstance(outcome, Died) else FAILURE
         error = outcome.defect if isinstance(outcome, Died) else outcome.error
         self._note_unwinding(point, kind, error)
-        if type(error) is WorkflowRefused:
-            # Raise `WorkflowRefused` directly, because the fiber always passes it to us for an
+        if isinstance(error, REFUSALS):
+            # Raise a refusal directly, because the fiber always passes it to us for an
             # immediate decision. Other errors need the `StoredError` wrapper.
             raise error
         raise StoredError(kind, error)
@@ -527,7 +516,7 @@ class RunErrorGuard:
         if type(error) is Interruption:  # we are replaying an operator's cancellation
             _interrupt(fiber)
             return "interrupt"
-        if type(error) is WorkflowRefused:
+        if isinstance(error, REFUSALS):
             return self._decide_on_refusal(fiber, point, error)
         if self._may_propagate(fiber, error):
             return "pass"
@@ -577,9 +566,7 @@ class RunErrorGuard:
         reaction = self._recorder.found
         return self._is_settled and not reaction.interrupts and not reaction.raises
 
-    def _decide_on_refusal(
-        self, fiber: Fiber, point: _Point, refusal: WorkflowRefused
-    ) -> ErrorAction:
+    def _decide_on_refusal(self, fiber: Fiber, point: _Point, refusal: Exception) -> ErrorAction:
         if self._state_of(refusal) != "may propagate":
             if self._has_passed_before:
                 self._run.refuse_program(fiber, refusal)
@@ -589,7 +576,7 @@ class RunErrorGuard:
             if action != "pass":
                 return action
         self.fail_run(fiber, refusal)
-        _end_enclosing_groups(fiber)
+        end_enclosing_groups(fiber)
         return "interrupt"
 
     def decide_on_tell(self, fiber: Fiber, error: HandlerFailed) -> ErrorAction:
@@ -681,43 +668,13 @@ class RunErrorGuard:
 
 def can_be_interrupted(fiber: Fiber) -> bool:
     """Return whether cancelling the run would interrupt *fiber* now."""
-    fibers = list(_ancestors(fiber))
+    fibers = list(ancestors(fiber))
     return not fibers[-1].interrupted and not any(each.masked for each in fibers)
 
 
-def _has_begun_in_cleanup(fiber: Fiber) -> bool:
-    """Return whether *fiber* (a fork, or a child run's root) was started by cleanup code."""
-    cleanup = fiber.cleanup
-    for kind, payload in frames_of(fiber):
-        if kind == frames.CLEANUP:
-            *_, cleanup = payload
-    return bool(cleanup)
-
-
-def _end_enclosing_groups(fiber: Fiber) -> None:
-    """Interrupt the groups around *fiber*, up to the beginning of its cleanup.
-
-    The run's interrupt does not enter a cleanup or an uninterruptible section. There, a `gather`
-    with `mode="collect"` would continue without the refused step.
-    """
-    for branch in fiber_and_ancestors(fiber):
-        group = group_of(branch)
-        if group is not None and group.decided is None and group.fiber.cleanup == fiber.cleanup:
-            group._cancel_wait()
-            frames.interrupt([other for other in group.branches() if other is not branch])
-
-
 def _interrupt(fiber: Fiber) -> None:
-    *_, root = _ancestors(fiber)
+    *_, root = ancestors(fiber)
     root.interrupt()
     # Interrupt *fiber* directly too. If it is in a fork, it would otherwise keep running until the
     # root fiber gets around to stopping its forks.
     fiber.interrupt()
-
-
-def _ancestors(fiber: Fiber) -> Iterator[Fiber]:
-    """Yield *fiber*, its parent, and so on up to the root fiber of the program."""
-    yield fiber
-    while fiber.parent is not None:
-        fiber = fiber.parent
-        yield fiber

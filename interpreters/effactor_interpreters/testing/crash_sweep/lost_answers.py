@@ -11,7 +11,7 @@ from effactor.programs._call import Call
 from effactor.programs._errors import Timeout
 from effactor.programs._exits import Died, FailedWith
 from effactor_interpreters.fibers import frames
-from effactor_interpreters.fibers.catching import fiber_and_ancestors, frames_of
+from effactor_interpreters.fibers.ancestry import fiber_and_ancestors, frames_of
 from effactor_interpreters.fibers.timeouts import TimeoutWait
 
 if TYPE_CHECKING:

@@ -33,7 +33,8 @@ from effactor.topics._errors import Unencodable
 from effactor_interpreters.durable.machine.state_machine import Machine
 from effactor_interpreters.durable.performing.performer import StepOutcome, causes_of
 from effactor_interpreters.fibers import frames
-from effactor_interpreters.fibers.catching import fiber_and_ancestors, frames_of, is_caught
+from effactor_interpreters.fibers.ancestry import fiber_and_ancestors, frames_of
+from effactor_interpreters.fibers.catching import is_caught
 from effactor_interpreters.fibers.outcomes import DEFECT, FAILURE, INTERRUPT
 from effactor_interpreters.fibers.synchronous import error_of
 from effactor_interpreters.fibers.timeouts import TimeoutWait
