@@ -80,6 +80,8 @@ def compare_runs(failure: FailureFacts, observe: Callable[[str], ObservedRun]) -
     # If the run that should pass has failed this time, don't show it as the passing run.
     if runs[-1].error is not None:
         del runs[1:]
+    for each in runs:
+        each.run.recorded.adopt_thread_names(failure._details.clients)
     again = runs[0]
     is_repeated = type(again.error) is type(failure.error)
     if again.error is not None and is_repeated:

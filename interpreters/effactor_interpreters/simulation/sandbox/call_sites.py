@@ -45,6 +45,13 @@ def calling_frame() -> FrameType:
     return library or frame
 
 
+def is_called_by_library() -> bool:
+    """Return whether an installed library, and not the user's code, has called the simulator."""
+    files = (frame.f_code.co_filename for frame, _ in traceback.walk_stack(sys._getframe()))
+    caller = next((file for file in files if not is_stdlib_or_effactor(file)), None)
+    return caller is not None and not is_user_file(caller)
+
+
 def waits_at(task: asyncio.Task[Any]) -> str:
     """Describe where *task* is waiting, preferring the innermost line of the user's code."""
     frames = list(frames_of(task.get_coro()))

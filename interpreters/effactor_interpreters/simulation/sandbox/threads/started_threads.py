@@ -13,12 +13,14 @@ Invariants:
 
 from __future__ import annotations
 
+import re
 import sys
 import threading
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from effactor._internal.private_names import PYTHON, Defined, PrivateNames, Used
+from effactor_interpreters.simulation.sandbox.call_sites import is_called_by_library
 from effactor_interpreters.simulation.sandbox.threads.calls import SimulatedPool, ThreadWait
 from effactor_interpreters.simulation.sandbox.threads.handover import LockstepThread, RunEnded
 from effactor_interpreters.simulation.sandbox.threads.scheduler import current_threads
@@ -55,6 +57,11 @@ AnyThread: TypeAlias = Any
 _BY_IDENT: Final[dict[int, threading.Thread]] = vars(threading).get("_active", {})
 """The table of running threads that `threading.current_thread` uses."""
 
+_DEFAULT_NAME: Final = re.compile(r"Thread-\d+( \(.*\))?")
+"""The names that Python gives to threads without a name, such as `Thread-3 (work)`."""
+
+_COUNTER: Final = re.compile(r"[-_ ]\d+$")
+
 
 class _EndedHandle:
     """A fake `_ThreadHandle` (Python 3.13 and later) that reports the thread as finished."""
@@ -88,7 +95,19 @@ def start(threads: SimulatedThreads, thread: AnyThread) -> None:
     thread._ident = real.ident
     # A `threading.Timer` stores its target in `function`.
     function = thread._target or getattr(thread, "function", None)
-    threads.submit(pool, partial(_run, threads, thread, pool), function=function, is_apart=True)
+    job = partial(_run, threads, thread, pool)
+    threads.submit(pool, job, function=function, thread_name=_given_name(thread), is_apart=True)
+
+
+def _given_name(thread: threading.Thread) -> str:
+    """Return the name that the program has set for a thread that it starts now, or ""."""
+    if _DEFAULT_NAME.fullmatch(thread.name):
+        return ""
+    if is_called_by_library():
+        # A library such as Pykka counts its threads through all runs, as in `Stock-4711`. Reports
+        # number the threads of one run instead, so that a replay shows the same `Stock#1`.
+        return _COUNTER.sub("", thread.name)
+    return thread.name
 
 
 def _run(threads: SimulatedThreads, thread: AnyThread, pool: SimulatedPool) -> None:
