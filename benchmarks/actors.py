@@ -69,6 +69,22 @@ class Counting(Actor[Get | Handled]):
         return self.handled
 
 
+class CountingBlocking(Actor[Get | Handled], dispatcher="thread"):
+    """The same as `Counting`, but its handlers are `def`, and run in a thread of its own."""
+
+    def __init__(self) -> None:
+        self.handled = 0
+
+    @handler
+    def get(self, message: Get) -> int:
+        self.handled += 1
+        return message.number
+
+    @handler
+    def count(self, message: Handled) -> int:
+        return self.handled
+
+
 class AwaitedState:
     """What the user writes for a classic actor with `async def` handlers."""
 

@@ -15,6 +15,7 @@ MODULES: Final = {
     "tells": "tells",
     "production": "production",
     "memory": "memory",
+    "blocking": "blocking",
     "load": "load",
     "programs": "programs",
     "combinators": "combinators",

@@ -6,13 +6,14 @@ answered, what was handled is counted.
 
 from __future__ import annotations
 
+import asyncio
 from abc import ABC, abstractmethod
 from collections.abc import Sequence
 from typing import Any, Self
 
 from typing_extensions import override
 
-from benchmarks.actors import Counting, Get, Handled
+from benchmarks.actors import Counting, CountingBlocking, Get, Handled
 from effactor import ActorSystem
 
 
@@ -76,3 +77,32 @@ class Effactor(Library):
     @override
     async def handled(self, actors: Sequence[Any]) -> int:
         return sum([await actor.ask(Handled()) for actor in actors])
+
+
+class BlockingEffactor(Effactor):
+    """This library in a synchronous program: each actor has a thread, and a plain thread asks."""
+
+    @override
+    async def start(self, count: int) -> list[Any]:
+        return [await self._system.spawn(CountingBlocking) for _ in range(count)]
+
+    @override
+    async def ask(self, actor: Any, times: int) -> None:
+        await asyncio.to_thread(self._ask_in_thread, actor, times)
+
+    def _ask_in_thread(self, actor: Any, times: int) -> None:
+        message = Get(1)
+        for _ in range(times):
+            actor.ask_threadsafe(message).result()
+
+
+class EffactorWithBlockOn(BlockingEffactor):
+    """The same, but the thread asks with `block_on`, which also needs a task."""
+
+    name = "effactor with block_on"
+
+    @override
+    def _ask_in_thread(self, actor: Any, times: int) -> None:
+        message = Get(1)
+        for _ in range(times):
+            self._system.block_on(actor.ask(message))

@@ -15,14 +15,24 @@ from functools import partial
 from importlib import import_module
 from typing import Final
 
-from benchmarks.libraries import Effactor, Library
-from benchmarks.measuring import RATIO_MARGIN, Case, Effort, Row, at_least, compare, speedup
+from benchmarks.libraries import BlockingEffactor, Effactor, EffactorWithBlockOn, Library
+from benchmarks.measuring import (
+    RATIO_MARGIN,
+    Case,
+    Effort,
+    Row,
+    at_least,
+    compare,
+    overhead,
+    speedup,
+)
 from benchmarks.memory import resident
 
 TOPIC = "others"
 
 ASK_BASELINES: Final = {"pykka": 24, "xoscar": 2.0}
 MEMORY_BASELINES: Final = {"pykka": 45, "xoscar": 3.5}
+BLOCKING_BASELINES: Final[dict[str, float | None]] = {"ask_threadsafe": None, "block_on": None}
 
 NAMES: Final = ("pykka", "xoscar")
 
@@ -52,17 +62,41 @@ async def rows(effort: Effort) -> list[Row]:
     for name in NAMES:
         async with asyncio.timeout(TIMEOUT), Effactor() as ours, library(name) as theirs:
             made += await against(effort, ours, theirs)
+    async with asyncio.timeout(TIMEOUT):
+        made += await blocking_asks(effort)
     return made
 
 
-async def against(effort: Effort, ours: Library, theirs: Library) -> list[Row]:
+async def _asks_of(effort: Effort, side: Library) -> Case:
     asks = effort.times(2000)
-    cases: list[Case] = []
-    for side in (ours, theirs):
-        actors = await side.start(1)
-        run = partial(side.ask, actors[0], asks)
-        cases.append(Case(side.name, asks, run, partial(side.handled, actors)))
-    measured = await compare(effort, *cases)
+    actors = await side.start(1)
+    return Case(side.name, asks, partial(side.ask, actors[0], asks), partial(side.handled, actors))
+
+
+async def blocking_asks(effort: Effort) -> list[Row]:
+    """Let a plain thread ask an actor that has a thread. pykka's `ask` is quicker than a proxy."""
+    async with (
+        BlockingEffactor() as threadsafe,
+        EffactorWithBlockOn() as block_on,
+        library("pykka") as pykka,
+    ):
+        cases = [await _asks_of(effort, side) for side in (threadsafe, block_on, pykka)]
+        measured = await compare(effort, *cases)
+    return [
+        overhead(
+            TOPIC,
+            f"pykka: a blocking ask from a thread, by {form}",
+            measured,
+            ours.name,
+            pykka.name,
+            BLOCKING_BASELINES[form],
+        )
+        for form, ours in (("ask_threadsafe", threadsafe), ("block_on", block_on))
+    ]
+
+
+async def against(effort: Effort, ours: Library, theirs: Library) -> list[Row]:
+    measured = await compare(effort, await _asks_of(effort, ours), await _asks_of(effort, theirs))
     what = f"{theirs.name}: ask one by one"
     return [
         speedup(TOPIC, what, measured, ours.name, theirs.name, ASK_BASELINES[theirs.name]),

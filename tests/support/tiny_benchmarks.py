@@ -24,7 +24,7 @@ def _topics(names: str) -> list[str]:
 
 COMMANDS: Final = {
     "live": [
-        *_topics("service asks tells production memory load programs combinators"),
+        *_topics("service asks tells production memory blocking load programs combinators"),
         *_topics("calls others engine starting neighbors"),
         "benchmarks.neighbors --tiny --only spawn",
     ],
