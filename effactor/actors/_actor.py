@@ -46,7 +46,12 @@ M_contra = TypeVar("M_contra", contravariant=True, default=Any)
 
 
 class ActorContext(Orchestration, Scheduling, Protocol):
-    """The interface of `self.context`: information about an actor, and its operations."""
+    """The interface of `self.context`: information about an actor, and its operations.
+
+    A handler or hook that runs in a thread can use the timers, `watch`, `unwatch`, `become`,
+    `unbecome` and `unstash_all` directly. For what it would await, it calls
+    `self.context.system.block_on(...)`.
+    """
 
     @property
     def self_ref(self) -> ActorRef[Any]:
@@ -447,10 +452,17 @@ class Actor(Generic[M_contra]):
         raise NotImplementedError
 
     def on_started(self) -> Any:
-        """Run before the first message. It may be `async def` or return a program."""
+        """Run before the first message. It may be `async def` or return a program.
+
+        If the actor has a thread of its own, as with `dispatcher="thread"`, each `def` hook runs in
+        that thread. So open here, and not in `__init__`, what only one thread may use.
+        """
 
     def on_stopped(self) -> Any:
-        """Run after the last message. It may be `async def` or return a program."""
+        """Run after the last message. It may be `async def` or return a program.
+
+        A `def` hook runs in the same thread as a `def on_started`.
+        """
 
     def on_pre_restart(self, error: BaseException, message: Any) -> Any:
         """Run before a restart, on the old instance. The children are still running.

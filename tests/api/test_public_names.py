@@ -97,7 +97,7 @@ def test_all_other_modules_begin_with_an_underscore() -> None:
 def test_a_system_shows_only_its_documented_attributes() -> None:
     documented = {
         *("name", "events", "dead_letters", "actors", "waiting_messages", "spawn", "get_actor"),
-        *("ask", "tell", "stop", "publish", "messages", "items"),
+        *("ask", "tell", "stop", "publish", "messages", "items", "block_on"),
         *("run_free", "signal", "shutdown", "serve", "dump", "persistent_ids", "delete_state"),
     }
 
