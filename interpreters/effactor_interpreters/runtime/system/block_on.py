@@ -74,12 +74,14 @@ def block_on(
         if run_in_test is not None:
             if system.loop is None:
                 _result_of(run_in_test(_outcome_within(system, start)))
-            return _result_of(run_in_test(_outcome_within(system, lambda: work)))
+            outcome: Succeeded[A] | Died = run_in_test(_outcome_within(system, lambda: work))
+            return _result_of(outcome)
         if is_on_a_loop():
             raise RuntimeError(
                 "block_on: this thread runs an event loop, and waiting here would freeze it; write "
-                'await in place of block_on, or spawn the actor with dispatcher="thread" if this '
-                "is a `def` handler"
+                "await in place of block_on, or in an actor, give it "
+                'dispatcher="thread" and wait in a `def` handler or in `def on_started`, because '
+                "__init__ and the hooks of an actor that shares its threads run on the event loop"
             )
         turn = turn_of_thread()
         if turn is not None and turn.cell.system is system:
