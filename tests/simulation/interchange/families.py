@@ -10,6 +10,7 @@ from dataclasses import MISSING, fields, is_dataclass, replace
 from random import Random
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar, get_args
 
+import pytest
 from simulation.interchange import steps as s
 
 from effactor import Directive
@@ -393,8 +394,23 @@ def _inner_steps(step: s.Step) -> Iterator[s.Steps]:
             yield getattr(step, name)
 
 
-def shrunk(scenario: s.Scenario, fails: Callable[[s.Scenario], bool]) -> s.Scenario:
+def shrunk(scenario: T, fails: Callable[[T], bool]) -> T:
     """Simplify a scenario for as long as it fails."""
     while (simpler := next(filter(fails, smaller(scenario)), None)) is not None:
         scenario = simpler
     return scenario
+
+
+def check_with_shrinking(check: Callable[[T], None], scenario: T) -> None:
+    def fails(simpler: T) -> bool:
+        try:
+            check(simpler)
+        except AssertionError:
+            return True
+        return False
+
+    if fails(scenario):
+        smallest = shrunk(scenario, fails)
+        print(smallest)  # noqa: T201 - for the report
+        check(smallest)
+        pytest.fail(f"only once: {smallest}")  # the threads of a live run may take another order

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Final
 
 import pytest
 from effort import seeds
-from simulation.interchange.families import FAMILIES, scenario_of, shrunk
+from simulation.interchange.families import FAMILIES, check_with_shrinking, scenario_of, shrunk
 from simulation.interchange.oracle import TICKS, assert_simulated, live_history
 from simulation.interchange.steps import (
     CANCELLED_HOOK,
@@ -34,7 +34,7 @@ from effactor.interpreters import simulate
 from effactor_interpreters.simulation.choices.conditions import Conditions
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
+    from collections.abc import Iterator
 
 pytestmark = pytest.mark.search
 
@@ -51,21 +51,6 @@ def _no_log() -> Iterator[None]:
     logging.disable(logging.CRITICAL)
     yield
     logging.disable(logging.NOTSET)
-
-
-def check_with_shrinking(check: Callable[[Scenario], None], scenario: Scenario) -> None:
-    def fails(simpler: Scenario) -> bool:
-        try:
-            check(simpler)
-        except AssertionError:
-            return True
-        return False
-
-    if fails(scenario):
-        smallest = shrunk(scenario, fails)
-        print(smallest)  # noqa: T201 - for the report
-        check(smallest)
-        pytest.fail(f"only once: {smallest}")  # the threads of a live run may take another order
 
 
 def assert_live_histories_are_simulated(
