@@ -22,7 +22,6 @@ from __future__ import annotations
 
 import atexit
 import threading
-from asyncio import CancelledError
 from concurrent.futures import Future
 from functools import partial
 from inspect import CORO_CREATED, getcoroutinestate, isawaitable, iscoroutine
@@ -88,9 +87,12 @@ def block_on(
             return turn.wait_for(lambda: work)
         system.parts.get(OwnLoop).start_if_needed(start, shut_down)
         return _await_in_task(system, lambda: work)
-    except (Exception, CancelledError):
+    except (KeyboardInterrupt, SystemExit):
+        raise  # a signal has interrupted the wait, so the event loop may be starting the work now
+    except BaseException:
+        # The work was refused or cancelled, or a simulated run has ended.
         if iscoroutine(work) and getcoroutinestate(work) == CORO_CREATED:
-            work.close()  # we have refused it, and Python would warn that it was never awaited
+            work.close()  # or Python would warn that it was never awaited
         raise
 
 

@@ -55,7 +55,8 @@ class LockHolders:
 
     def release_all(self, call: ThreadCall) -> None:
         """Release all locks that an aborted call still holds. Call this in the call's thread."""
-        for lock, taker in list(self._takers.items()):
+        # Not `list(items())`: its tuples may start the collector, and a finalizer may take a lock.
+        for lock, taker in self._takers.copy().items():
             if taker is not call:
                 continue
             if kind_of(lock) is RLOCK:
