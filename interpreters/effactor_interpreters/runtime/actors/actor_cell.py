@@ -131,11 +131,8 @@ class ActorCell(Cell):
         envelope = envelope_of(cell)
         if cell is None or envelope is None:
             return None
-        configuration = envelope.cell.configuration
-        if configuration is None or configuration.dispatcher is None:
-            return None
-        threads = cell.extras.own_thread or configuration.dispatcher
-        return partial(threads.run, cell, envelope, method)
+        threads = cell.handler_threads
+        return None if threads is None else partial(threads.run, cell, envelope, method)
 
     # ------------------------------------------------------------ asking and telling
 

@@ -16,9 +16,14 @@ from effactor_interpreters.runtime.handling.dispatchers import dispatchers_of
 from effactor_interpreters.runtime.lifecycle.idle_and_self_stop import policy_of, stop_by_policy
 from effactor_interpreters.runtime.lifecycle.join import when_stopped
 from effactor_interpreters.runtime.lifecycle.restart import Unstarted
-from effactor_interpreters.runtime.state.envelope import ACTS_FOR, Question
+from effactor_interpreters.runtime.state.envelope import (
+    ACTS_FOR,
+    MessageEnvelope,
+    Question,
+    in_envelope,
+)
 from effactor_interpreters.runtime.state.replies import START_OF, Callback, Wait, wait_for
-from effactor_interpreters.runtime.state.system_messages import START
+from effactor_interpreters.runtime.state.system_messages import START, SystemMessage
 from effactor_interpreters.runtime.turns.current_task import Steps, coroutine
 from effactor_interpreters.runtime.turns.turn import IDLE
 
@@ -31,6 +36,7 @@ if TYPE_CHECKING:
     from effactor.actors._pool import Pool
     from effactor_interpreters.runtime.actors.configured import ConfiguredCell
     from effactor_interpreters.runtime.state.cell import Cell
+    from effactor_interpreters.runtime.state.configuration import ThreadRunner
 
 
 @final
@@ -52,6 +58,19 @@ class Worker(Routee):
     @override
     def topic_subscriber(self) -> Cell | None:
         return self.router.front if self._is_first else None
+
+    @property
+    @override
+    def handler_threads(self) -> ThreadRunner | None:
+        # Also for the messages that bypass the pool's mailbox, such as the worker's own timers.
+        return self.extras.own_thread or self.router.front.settings.dispatcher
+
+    @override
+    def put_first(self, item: object) -> None:
+        """Put an item at the front of the mailbox. To reach a thread, it needs an envelope."""
+        if not isinstance(item, MessageEnvelope | Question | SystemMessage):
+            item = in_envelope(self, item, None)
+        super().put_first(item)
 
 
 @final

@@ -51,9 +51,8 @@ def call_handler(
         except NoGuardHolds:
             pass  # no streaming handler's guard matched, so try the ordinary handlers
     if kind in behavior.plain:
-        configuration = envelope.cell.configuration
-        if configuration is not None and configuration.dispatcher is not None:
-            threads = cell.extras.own_thread or configuration.dispatcher
+        threads = cell.handler_threads
+        if threads is not None:
             return threads.run(cell, envelope, handler, message)
     try:
         return handler(cell.actor, message)

@@ -66,7 +66,11 @@ if TYPE_CHECKING:
     from effactor.programs._program import Program
     from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.fibers.timer_handle import TimerHandle
-    from effactor_interpreters.runtime.state.configuration import Configuration, Routing
+    from effactor_interpreters.runtime.state.configuration import (
+        Configuration,
+        Routing,
+        ThreadRunner,
+    )
     from effactor_interpreters.runtime.state.replies import Link, Reply
     from effactor_interpreters.runtime.state.runs import Sender
     from effactor_interpreters.runtime.state.system import System
@@ -155,6 +159,14 @@ class Cell(OwnerInSystem, TurnTaker["System"]):
     def configuration(self) -> Configuration | None:
         """The actor's settings, such as middleware, or None if it uses only the defaults."""
         return None if self.extras_if_made is None else self.extras_if_made.configuration
+
+    @property
+    def handler_threads(self) -> ThreadRunner | None:
+        """The threads that run the `def` handlers, or None if those run on the event loop."""
+        extras = self.extras_if_made
+        if extras is None or extras.configuration is None:
+            return None
+        return extras.own_thread or extras.configuration.dispatcher
 
     @property
     def own_router(self) -> Routing | None:
