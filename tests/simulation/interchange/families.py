@@ -10,7 +10,6 @@ from dataclasses import MISSING, fields, is_dataclass, replace
 from random import Random
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar, get_args
 
-import pytest
 from simulation.interchange import steps as s
 
 from effactor import Directive
@@ -401,16 +400,19 @@ def shrunk(scenario: T, fails: Callable[[T], bool]) -> T:
     return scenario
 
 
-def check_with_shrinking(check: Callable[[T], None], scenario: T) -> None:
+def check_with_shrinking(check: Callable[[T], object], scenario: T) -> None:
+    """Raise the error of the smallest scenario that has failed. Threads may not repeat it."""
+    errors: list[AssertionError] = []
+
     def fails(simpler: T) -> bool:
         try:
             check(simpler)
-        except AssertionError:
+        except AssertionError as error:
+            error.add_note(f"in {simpler}")
+            errors.append(error)
             return True
         return False
 
     if fails(scenario):
-        smallest = shrunk(scenario, fails)
-        print(smallest)  # noqa: T201 - for the report
-        check(smallest)
-        pytest.fail(f"only once: {smallest}")  # the threads of a live run may take another order
+        shrunk(scenario, fails)
+        raise errors[-1]
