@@ -17,8 +17,8 @@ from shell import Shell
 
 from effactor.errors import EscapedEffect
 from effactor.interpreters import explore, simulate
+from effactor_interpreters.simulation.events.not_tried import SEEN_ON_THE_CLOCK
 from effactor_interpreters.simulation.sandbox.guard import outside_simulation
-from effactor_interpreters.simulation.world.untried_delays import SEEN_ON_THE_CLOCK
 
 if TYPE_CHECKING:
     from collections.abc import Callable

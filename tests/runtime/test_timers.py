@@ -29,8 +29,7 @@ from effactor.actors import Timer, schedule_once
 from effactor.actors._timers import CancelTimer, ScheduleOnce
 from effactor.interpreters import Simulation, explore, simulate
 from effactor_interpreters.runtime.system.actor_system import system_of
-from effactor_interpreters.simulation.scenario.ending import UNFINISHED_HOOK
-from effactor_interpreters.simulation.world.untried_delays import SEEN_ON_THE_CLOCK
+from effactor_interpreters.simulation.events.not_tried import SEEN_ON_THE_CLOCK, UNFINISHED_HOOK
 
 
 @dataclass(frozen=True)

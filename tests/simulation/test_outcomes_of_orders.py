@@ -31,7 +31,7 @@ from effactor import (
 from effactor.errors import AskTimeout
 from effactor.interpreters import explore
 from effactor.topics import Subscription, free_publish, free_subscribe, topic
-from effactor_interpreters.simulation.world.untried_delays import SEEN_ON_THE_CLOCK
+from effactor_interpreters.simulation.events.not_tried import SEEN_ON_THE_CLOCK
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -261,3 +261,76 @@ def test_settling_ends_between_two_heartbeats(steps: int) -> None:
     value = simulate(scenario).value
     assert value is not None
     assert value[::2] == value[1::2]
+
+
+# ------------------------------------------------------------ delays are tried
+
+
+class Bank(Actor[str]):
+    def on_receive(self, message: str) -> Any:
+        return free_tell(ActorRef.at("/seller"), "confirmed")
+
+
+class Seller(Actor[str]):
+    """Asks for a confirmation at its third tick, and ships even if it has given up by then."""
+
+    def __init__(self, *, is_periodic: bool) -> None:
+        super().__init__()
+        self.is_periodic = is_periodic
+        self.ticks = 0
+        self.decisions: list[str] = []
+
+    def on_receive(self, message: str) -> Any:
+        if message == "order" and self.is_periodic:
+            self.context.every(2, "tick")
+        elif message in {"order", "tick"}:
+            self.ticks += message == "tick"
+            if self.ticks == 3:
+                self.context.schedule_once(0.2, "give up", name="deadline")
+                return free_tell(ActorRef.at("/bank"), "confirm")
+            if not self.is_periodic:
+                self.context.schedule_once(2, "tick")
+        else:
+            self.context.cancel_timer("deadline")
+            self.decisions.append(message)
+        return None
+
+
+@pytest.mark.search
+@pytest.mark.parametrize("waits", ["settle", "goal"])
+@pytest.mark.parametrize("timers", ["once", "periodic", "once beside a heartbeat"])
+def test_a_timeout_can_overtake_a_reply_while_the_run_settles(timers: str, waits: str) -> None:
+    def scenario(sim: Simulation) -> None:
+        sim.spawn(Bank, "bank")
+        if "heartbeat" in timers:
+            sim.spawn(Heart, "heart")
+        seller = sim.spawn(lambda: Seller(is_periodic=timers == "periodic"), "seller")
+        decisions = sim.actor(seller).decisions
+        sim.always(lambda: len(decisions) < 2, name="one decision")
+        sim.run(free_tell(seller, "order"))
+        if waits == "settle":
+            sim.settle()
+        else:
+            sim.goal(lambda: decisions)
+
+    failure = explore(scenario, 300).failure
+    assert failure is not None
+    assert "one decision" in str(failure.error)
+
+
+@pytest.mark.parametrize("has_timeout", [False, True])
+def test_a_run_with_heartbeats_settles_although_any_delay_is_allowed(has_timeout: bool) -> None:
+    class Watched(Heart):
+        @handler
+        async def beat(self, message: Beat) -> None:
+            self.beats += 1
+            if has_timeout:
+                self.context.schedule_once(30, Work(), name="silence")
+
+    def scenario(sim: Simulation) -> int:
+        ref = sim.spawn(Watched, "heart")
+        sim.settle()
+        return sim.actor(ref).beats
+
+    for seed in range(3):
+        assert simulate(scenario, seed, max_delay=math.inf).value < (2000 if has_timeout else 30)

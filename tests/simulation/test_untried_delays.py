@@ -28,8 +28,8 @@ from effactor import (
 from effactor.actors import AfterIdle
 from effactor.coordination import Limit
 from effactor.interpreters import Simulation, explore
+from effactor_interpreters.simulation.events.not_tried import BETWEEN_TIMERS, SEEN_ON_THE_CLOCK
 from effactor_interpreters.simulation.sandbox.loop import SimulatedLoop
-from effactor_interpreters.simulation.world.untried_delays import BETWEEN_TIMERS, SEEN_ON_THE_CLOCK
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -9,6 +9,7 @@
 * `turns`: the entries of the runtime's run queue as events
 * `cycles`: which actor in a cycle of asks may get the `Deadlock`
 * `quiescence`: detects that a simulated system is idle, which its shutdown waits for
+* `not_tried`: the lines with which a result says what the simulator has left out
 
 Does not belong here: which of them does happen (that is in `strategies`); faults as events (they
 are in `faults.events`); the step in which an event happens (that is in `stepping`); what

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, Protocol, TypeVar, cast
 
+from effactor_interpreters.simulation.events import not_tried
 from effactor_interpreters.simulation.internals.current import Current
 from effactor_interpreters.simulation.servers.sql_text import random_function_in
 
@@ -115,7 +116,8 @@ class OpenConnections:
     def check_sql(self, database: str, sql: str, place: str) -> None:
         """If *sql* uses the database's random numbers, add a caveat to the verdict."""
         if name := random_function_in(sql):
-            self.leave_out(f"other random numbers of {database} ({name} in {place})")
+            call = f"{name} in {place}"
+            self.leave_out(not_tried.RANDOM_NUMBERS.format(database=database, call=call))
 
     def leave_out(self, words: str) -> None:
         """Record database behavior that the simulator cannot control, for the verdict or report."""

@@ -44,6 +44,7 @@ from effactor._internal.arguments import import_optional
 from effactor_interpreters.fibers.phrases import join_phrases, phrase
 from effactor_interpreters.fibers.synchronous import SECOND
 from effactor_interpreters.simulation.choices.servers import WITHOUT_TLS
+from effactor_interpreters.simulation.events import not_tried
 from effactor_interpreters.simulation.events.events import mention
 from effactor_interpreters.simulation.sandbox.escapes import escape
 from effactor_interpreters.simulation.sandbox.guard import outside_simulation
@@ -520,7 +521,7 @@ class PostgresLink(ServerLink):
             # released the statement's locks, so end its transaction now.
             self._commit()
         if wire.error_field(body, b"C") == _DEADLOCK:
-            self._postgres.connections.note_server_choice("other victims of a deadlock")
+            self._postgres.connections.note_server_choice(not_tried.DEADLOCK_VICTIMS)
 
 
 def _joined(statements: Sequence[str]) -> str:
@@ -547,9 +548,7 @@ class PostgresServer(RealServer[PostgresLink]):
 
     @override
     def new_link(self, client: MemorySocket, address: object) -> PostgresLink:
-        self.connections.record.left_out[
-            "two statements that Postgres executes at the same time"
-        ] = None
+        self.connections.record.left_out[not_tried.PARALLEL_STATEMENTS] = None
         return PostgresLink(self, client, address)
 
     @override
@@ -617,7 +616,7 @@ class PostgresServer(RealServer[PostgresLink]):
         # Record that the server, not the simulator, chose which waiting statement runs next.
         # Postgres's lock queue is not fair: after an UPDATE, all waiters race for the new row
         # version.
-        self.connections.note_server_choice("other orders of statements that one commit wakes")
+        self.connections.note_server_choice(not_tried.WOKEN_STATEMENTS)
 
     @override
     def remarks(self) -> list[str]:

@@ -28,6 +28,7 @@ from typing_extensions import override
 
 from effactor_interpreters.fibers.timer_labels import TimeoutLabelWithDuration
 from effactor_interpreters.simulation.choices.servers import WITHOUT_TLS
+from effactor_interpreters.simulation.events import not_tried
 from effactor_interpreters.simulation.internals.current import moved_to
 from effactor_interpreters.simulation.sandbox.escapes import escape
 from effactor_interpreters.simulation.servers.links import (
@@ -354,7 +355,9 @@ class RedisServer(RealServer[RedisLink]):
         if command.name == "CLIENT" and command.words[1:2] == [b"REPLY"]:
             raise escape("CLIENT REPLY", "a step ends with the reply of Redis, so keep replies on")
         if command.is_random():
-            self.connections.leave_out(f"other random numbers of Redis ({command.name})")
+            self.connections.leave_out(
+                not_tried.RANDOM_NUMBERS.format(database="Redis", call=command.name)
+            )
 
     @override
     def are_all_blocked(self) -> bool:

@@ -33,6 +33,7 @@ from typing import TYPE_CHECKING, Final
 
 from effactor_interpreters.fibers.synchronous import SECOND
 from effactor_interpreters.runtime.state.system_messages import START
+from effactor_interpreters.simulation.events import not_tried
 from effactor_interpreters.simulation.events.events import Beginning, MessageArrival, Return
 from effactor_interpreters.simulation.events.turns import Turn
 from effactor_interpreters.simulation.events.wake_ups import WakeUp
@@ -46,8 +47,6 @@ if TYPE_CHECKING:
     from effactor_interpreters.simulation.world.counters import Counters
     from effactor_interpreters.simulation.world.record import RunRecord
 
-BETWEEN_TIMERS: Final = "delays that end between two timers, and so move one timer past another"
-SEEN_ON_THE_CLOCK: Final = "delays of every length, which matter to code that reads the clock"
 
 _CLOCK_MODULES: Final = frozenset(
     {
@@ -146,12 +145,12 @@ class UntriedDelays:
     def _check_on_time(self, timer: SimulatedTimer) -> None:
         """Check the timers that have to wait for *timer*, which is never late."""
         origin = self._clock.origin
-        if origin and BETWEEN_TIMERS not in self._left_out:
+        if origin and not_tried.BETWEEN_TIMERS not in self._left_out:
             self._check_origins(origin, self._timers.held_up_by(timer, self.max_delay))
 
     def _check_sleep(self, sleep: SimulatedTimer, spent: int) -> None:
         """Check the timers that could overtake *sleep*, if `max_delay` were not partly spent."""
-        if not spent or BETWEEN_TIMERS in self._left_out:
+        if not spent or not_tried.BETWEEN_TIMERS in self._left_out:
             return
         before_last_delay = (1 << self._last_delay_step) - 1
         reach = max(sleep.when, self._clock.nanoseconds) + self.max_delay - spent
@@ -161,13 +160,13 @@ class UntriedDelays:
     def _check_origins(self, origin: int, later: Iterable[SimulatedTimer]) -> None:
         """Add the line if an event in *origin* could be late without moving a *later* timer."""
         if any(origin & ~timer.origin for timer in later):
-            self._left_out[BETWEEN_TIMERS] = None
+            self._left_out[not_tried.BETWEEN_TIMERS] = None
 
     # ------------------------------------------------------------ readings of the clock
 
     def on_clock_read(self) -> None:
         """Call `on_time_used`, unless the reading is only for a timer or a timestamp."""
-        if not self.max_delay or SEEN_ON_THE_CLOCK in self._left_out:
+        if not self.max_delay or not_tried.SEEN_ON_THE_CLOCK in self._left_out:
             return
         # Frame 1 is the method that returns the time. `sys._getframe` is documented:
         # https://docs.python.org/3/library/sys.html#sys._getframe
@@ -184,7 +183,7 @@ class UntriedDelays:
         """Note that code has got the present time, and may do anything with it."""
         self._was_clock_read = True
         if self._clock.origin:
-            self._left_out[SEEN_ON_THE_CLOCK] = None
+            self._left_out[not_tried.SEEN_ON_THE_CLOCK] = None
 
     def on_absolute_timer(self) -> None:
         """Note a timer for a given time, which code may have computed from an earlier reading."""
@@ -199,7 +198,7 @@ class UntriedDelays:
     def on_time_compared(self, seconds_left: float) -> None:
         """Note that the time was compared with a limit, *seconds_left* from now."""
         if self._first_late_step is not None and abs(seconds_left) * SECOND <= self.max_delay:
-            self._left_out[SEEN_ON_THE_CLOCK] = None
+            self._left_out[not_tried.SEEN_ON_THE_CLOCK] = None
 
 
 def _is_immediate(event: SimulatedEvent) -> bool:

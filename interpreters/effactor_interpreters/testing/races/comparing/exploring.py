@@ -14,6 +14,7 @@ from effactor.programs._program import Program
 from effactor.programs._structure import is_program
 from effactor_interpreters.simulation.choices.conditions import Conditions
 from effactor_interpreters.simulation.choices.servers import real_servers
+from effactor_interpreters.simulation.events import not_tried
 from effactor_interpreters.simulation.exploration.explore import (
     AUDITED_SHARE,
     SearchRequest,
@@ -26,7 +27,6 @@ from effactor_interpreters.simulation.exploration.explore import (
 from effactor_interpreters.simulation.exploration.replay import replay_checked
 from effactor_interpreters.simulation.sandbox.guard import guarded
 from effactor_interpreters.simulation.scenario.arguments import check_count, check_seed
-from effactor_interpreters.simulation.scenario.ending import UNSAVED_MEMORY
 from effactor_interpreters.simulation.scenario.run import MAX_STEPS
 from effactor_interpreters.simulation.servers.interleaving import NEVER_INTERLEAVED, Interleaving
 from effactor_interpreters.testing.races.comparing.scenario import Databases, RaceScenario
@@ -35,7 +35,6 @@ from effactor_interpreters.testing.races.comparing.serial_outcomes import NAMES
 
 _WHERE: Final = "explore_races"
 _STRATEGY: Final = "portfolio"
-_NO_STATE: Final = "any state, because the operations changed no row or key (see observe=)"
 
 
 def explore_races(
@@ -151,14 +150,14 @@ def _with_command(failure: SimulationFailure) -> SimulationFailure:
 
 def _with_remarks(verdict: Verdict, race_search: RaceSearch) -> Verdict:
     # `explore_races` has no `faults=`, and its verdict is only about races.
-    left_out = [text for text in verdict.left_out if text != UNSAVED_MEMORY]
+    left_out = [text for text in verdict.left_out if text != not_tried.UNSAVED_MEMORY]
     if not race_search.serial.has_changes:
-        left_out.append(_NO_STATE)
+        left_out.append(not_tried.NO_STATE)
     places = race_search.serial.generated.places
     generated = dict.fromkeys(".".join(filter(None, each[:2])) for each in places)
     if generated:
         names = ", ".join(generated)
-        left_out.append(f"the exact values of what is generated ({names})")
+        left_out.append(not_tried.GENERATED_VALUES.format(names=names))
     listed = {
         f"{race.kind} ({race.results} concurrently)": race_search.counts[text]
         for text, race in race_search.listed.items()
