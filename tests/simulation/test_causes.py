@@ -70,7 +70,7 @@ def test_a_restart_by_a_fault_is_what_a_run_that_passes_lacks() -> None:
         assert sim.actor(counter).n == 1
 
     failure = failure_of(scenario, faults=Faults(restart=True))
-    assert failure._details.passing[0] == "without the restart fault at counter"
+    assert failure._details.passing[0] == "without the restart of counter"
 
 
 @pytest.mark.search
@@ -82,7 +82,8 @@ def test_the_nearest_run_lacks_the_fault_of_a_random_schedule_and_nothing_else()
         assert sim.actor(counter).puts == 2
 
     failure = failure_of(scenario, strategy="random", faults=Faults(None, duplicate=True))
-    assert failure._details.passing == ("without the duplicate fault at counter",)
+    (line,) = failure._details.passing
+    assert line.startswith("without the second delivery of Put(1) from ")
 
 
 @pytest.mark.search

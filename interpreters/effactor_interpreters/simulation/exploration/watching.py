@@ -44,7 +44,7 @@ def observe(
     focus = None
     if racers is not None:
         chooser = Tracking(chooser, racers.depth)
-        focus = Focus(chooser.tracker, racers.workflows)
+        focus = Focus(chooser.tracker, None if racers.has_faults else racers.workflows)
     with guarded(), StepObserver(focus, traced_steps) as observer:
         run = setup.run(chooser, recording.script)
     return ObservedRun(run, observer, run.error, run.recorded.deviations)

@@ -139,6 +139,8 @@ def failure_element(runs: ComparedRuns) -> str:
         _heading(failure),
         f'<p class="cause">{sentence}.</p>',
         f'<ol class="story">{rows}</ol>' if rows else "",
+        _labelled_list("The test passes", _conditions_to_pass(failure)),
+        _labelled_list("Raised at", _places_with_library(failure)),
         diagram,
         f'<p class="key">{ticks.remark()} into the other steps.</p>' if ticks.ticks else "",
         _other_workflows(failure),
@@ -148,6 +150,23 @@ def failure_element(runs: ComparedRuns) -> str:
         _details(f"{count} {len(trace):,} events", to_text(trace.records)),
     ]
     return element("".join(parts))
+
+
+def _conditions_to_pass(failure: FailureFacts) -> list[str]:
+    """Return the lines of `passes:` for a run with faults. Otherwise the diagram says as much."""
+    details = failure._details
+    return [*details.passing, *(edge.text for edge in details.window)] if details.faults else []
+
+
+def _places_with_library(failure: FailureFacts) -> list[str]:
+    """Return the lines of `raised:`, unless the end of the diagram shows the only one."""
+    places = explain.raising_places(failure)
+    return places if len(places) > 1 else []
+
+
+def _labelled_list(title: str, lines: Sequence[str]) -> str:
+    items = "".join(f"<li>{safe_html(line)}</li>" for line in lines)
+    return f"<h2>{title}</h2><ul>{items}</ul>" if items else ""
 
 
 def _mark_routine(runs: ComparedRuns, ticks: FoldedTicks) -> None:
@@ -190,7 +209,10 @@ def _story_of_search(failure: FailureFacts, steps: KeyedSteps) -> FailureSentenc
 
     It highlights the deviations, faults, crashes and deadlocked waits.
     """
-    marked = {*failure._details.steps, *failure._details.fault_steps}
+    details = failure._details
+    marked = {*details.steps, *details.fault_steps}
+    if details.breaking_step:
+        marked.add(details.breaking_step)
     chosen: set[DiagramStep] = set()
     latest_writes: dict[str, DiagramStep] = {}
     for step in steps.values():
@@ -203,7 +225,10 @@ def _story_of_search(failure: FailureFacts, steps: KeyedSteps) -> FailureSentenc
         if step.changes:
             latest_writes[step.source] = step
     ordered = [step for step in steps.values() if step in chosen]
-    return FailureSentence([explain.summary(failure)], ordered[:_MAX_NUMBERED_STEPS])
+    breaking = [
+        step for step in ordered[_MAX_NUMBERED_STEPS:] if step.record == details.breaking_step != 0
+    ]
+    return FailureSentence([explain.summary(failure)], [*ordered[:_MAX_NUMBERED_STEPS], *breaking])
 
 
 def _add_remarks(

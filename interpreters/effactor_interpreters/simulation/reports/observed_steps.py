@@ -226,7 +226,7 @@ class _StepMaker:
             if isinstance(record.subject, Deadlock) and record.subject is self._observed.error:
                 break  # the remaining records only show the error propagating
             point = None if focus is None else focus.tracker.point_of_record(record.step)
-            if focus and point and point.workflow not in focus.workflows:
+            if focus and point and not focus.includes(point):
                 continue
             entry = entries.get(record.step) or ObservedEntry()
             self._time = record.time

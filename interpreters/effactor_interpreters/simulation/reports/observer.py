@@ -145,7 +145,10 @@ class Focus(NamedTuple):
     """
 
     tracker: WorkflowTracker
-    workflows: frozenset[Workflow]
+    workflows: frozenset[Workflow] | None  # None for all
+
+    def includes(self, point: YieldPoint) -> bool:
+        return self.workflows is None or point.workflow in self.workflows
 
     @property
     def current_point(self) -> YieldPoint:
@@ -242,7 +245,7 @@ class StepObserver:
 
     def _is_out_of_focus(self) -> bool:
         focus = self.focus
-        return focus is not None and focus.current_point.workflow not in focus.workflows
+        return focus is not None and not focus.includes(focus.current_point)
 
     def last_line(self, path: str) -> SourceLine | None:
         """Return the line of user code at which the task at *path* last called a library."""

@@ -91,13 +91,13 @@ def _firings(run: RecordedChoices) -> Iterator[tuple[Tick, Tick | None]]:
 
     A tick is yielded when it begins, and gets its further records as the iteration continues.
     """
-    steps = run.steps_since_first_timer
+    steps = run.taken_steps
     records = run.trace.records
     events_before: list[int] = []
     ends = [*(step.records_before for step in steps[1:]), len(records)]
     ticks: list[Tick | None] = []  # the tick to which each step belongs
     for step, end in zip(steps, ends, strict=False):
-        creator = creating_step(step.event, events_before)
+        creator = creating_step(0 if step.is_of_test else step.event, events_before)
         events_before.append(step.events_before)
         tick = ticks[creator] if creator >= 0 else None
         own = [record for record in records[step.records_before : end] if record.source != SCENARIO]

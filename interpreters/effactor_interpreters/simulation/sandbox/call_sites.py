@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import sys
 import traceback
+from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from effactor.traces._steps import SourceLine
@@ -71,6 +72,22 @@ def raising_line(error: BaseException) -> SourceLine | None:
     for frame in own or others:
         return SourceLine(frame.filename, frame.lineno, frame.line or "")
     return None
+
+
+def place_in_library(error: BaseException) -> str:
+    """Return "package/file:line: source" if a library's line has raised *error*, or else "".
+
+    An error that effactor has raised for another one, such as `HandlerFailed`, stands for that one.
+    """
+    if error.__cause__ is not None and type(error).__module__.startswith("effactor"):
+        error = error.__cause__
+    frames = traceback.extract_tb(error.__traceback__)
+    others = [frame for frame in frames if not is_stdlib_or_effactor(frame.filename)]
+    if not others or is_user_file(others[-1].filename):
+        return ""
+    innermost = others[-1]
+    file = Path(innermost.filename)
+    return f"{file.parent.name}/{file.name}:{innermost.lineno}: {innermost.line or ''}"
 
 
 def place(error: BaseException) -> str:

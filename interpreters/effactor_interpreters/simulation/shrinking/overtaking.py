@@ -274,14 +274,17 @@ class Overtaking(NamedTuple):
 
 
 def find_overtaking(
-    failing: SimulatedRun[Any], repeat: Callable[[Chooser], SimulatedRun[Any]]
+    failing: SimulatedRun[Any],
+    repeat: Callable[[Chooser], SimulatedRun[Any]],
+    reorder: Callable[[Chooser], SimulatedRun[Any]],
 ) -> Overtaking | None:
     """Return the two events whose order decides a failure, or None if the reruns show none.
 
     Args:
-        repeat: Runs the scenario under the failing run's conditions.
+        repeat: Runs the scenario with a chooser that follows the failing run.
+        reorder: Runs the scenario in another order, under the failing run's conditions.
     """
-    experiments = _Experiments(failing, repeat)
+    experiments = _Experiments(failing, repeat, reorder)
     swap = next(filter(None, map(experiments.swap_towards, experiments.punctual_orders())), None)
     return None if swap is None else _overtaking(swap, experiments.order)
 
@@ -304,10 +307,13 @@ class _Experiments:
     """
 
     def __init__(
-        self, failing: SimulatedRun[Any], repeat: Callable[[Chooser], SimulatedRun[Any]]
+        self,
+        failing: SimulatedRun[Any],
+        repeat: Callable[[Chooser], SimulatedRun[Any]],
+        reorder: Callable[[Chooser], SimulatedRun[Any]],
     ) -> None:
         self._failing = failing
-        self._repeat = repeat
+        self._reorder = reorder
         self._names: dict[Hashable, int] = {}
         original = _Following(self._names, ScriptChooser(failing.recorded.script, "places"))
         repeat(original)
@@ -364,7 +370,7 @@ class _Experiments:
 
     def _run(self, chooser: _Timeline) -> _Rerun:
         gc.collect(0)  # the caller has disabled automatic garbage collection
-        run = self._repeat(chooser)
+        run = self._reorder(chooser)
         return _Rerun(run, {event.name: event.step for event in chooser.happened})
 
 
