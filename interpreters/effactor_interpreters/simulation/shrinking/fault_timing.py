@@ -25,7 +25,6 @@ import sys
 from bisect import bisect_left
 from collections import Counter
 from dataclasses import replace
-from functools import cache
 from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple
 
 from effactor.programs._names import brief
@@ -123,9 +122,17 @@ def _steps_before(fault: UnplannedFault, run: RecordedChoices) -> int:
     """Return how many steps had begun when *fault* happened."""
     if fault.event.fault.place == "step":
         return fault.event.fault.at
-    return max(
-        (each.number for each in run.taken_steps if each.records_before < fault.step), default=0
-    )
+    return _step_of_record(fault.step, run)
+
+
+def _steps_until_started(path: str, run: RecordedChoices) -> int:
+    """Return after how many steps an actor's spawn has returned. An earlier crash would fail it."""
+    notices = (each.step for each in run.trace if each.kind == "started" and each.source == path)
+    return _step_of_record(next(notices, 0), run)
+
+
+def _step_of_record(number: int, run: RecordedChoices) -> int:
+    return max((each.number for each in run.taken_steps if each.records_before < number), default=0)
 
 
 # ---------------------------------------------------------------- holding the faults fixed
@@ -187,6 +194,13 @@ def fault_window(
 _Side = Literal["before", "after"]
 
 
+class _Trial(NamedTuple):
+    """The result of a rerun. If it lacked a fault, it has neither passed nor failed."""
+
+    passing_token: str
+    has_failed: bool
+
+
 class _FaultMover:
     """Reruns a failing run with its last fault at other moments."""
 
@@ -195,12 +209,14 @@ class _FaultMover:
     ) -> None:
         self._failing = failing.recorded
         self._rerun = rerun
+        self._trials: dict[int, _Trial] = {}
         *earlier, last = self._failing.unplanned_faults
         self._fault = last.event.fault
         self._moment = _steps_before(last, self._failing)
         self._is_one_of_several = any(each.event.fault.kind == self._fault.kind for each in earlier)
         # The other faults keep their steps only if the run is the same up to them.
-        self._earliest = max((_steps_before(each, self._failing) for each in earlier), default=0)
+        fixed = [_steps_before(each, self._failing) for each in earlier]
+        self._earliest = max([*fixed, _steps_until_started(self._fault.target, self._failing)])
         script = self._failing.script.without_plan()
         others = tuple(each for each in script.faults if each is not self._fault)
         self._without_fault = replace(script, faults=others)
@@ -212,11 +228,14 @@ class _FaultMover:
         faults = (*self._without_fault.faults, replace(self._fault, place="step", at=steps))
         return self._rerun(replace(self._without_fault, faults=faults))
 
-    def _token_if_passing(self, steps: int) -> str | None:
-        """Inject the fault after *steps* steps. Return the run's token if the test passes."""
-        run = self._run_with_fault_after(steps)
-        has_faults = _fault_counts(run.recorded) == _fault_counts(self._failing)
-        return run.token if has_faults and has_passed(run) else None
+    def _try_moment(self, steps: int) -> _Trial:
+        """Inject the fault after *steps* steps."""
+        if steps not in self._trials:
+            run = self._run_with_fault_after(steps)
+            has_faults = _fault_counts(run.recorded) == _fault_counts(self._failing)
+            token = run.token if has_faults and has_passed(run) else ""
+            self._trials[steps] = _Trial(token, has_failed=has_faults and run.error is not None)
+        return self._trials[steps]
 
     def edge(self, side: _Side) -> Iterator[WindowEdge]:
         """Yield the edge of the window on one side, if there is one."""
@@ -230,18 +249,15 @@ class _FaultMover:
         else:
             # No fault comes after the last step.
             moments = [each for each in by_moment if self._moment < each < self._model.steps]
-        token_at = cache(self._token_if_passing)
-        nearest = _first_true(moments, lambda each: token_at(each) is not None)
+        nearest = _first_true(moments, lambda each: bool(self._try_moment(each).passing_token))
         if nearest is None:
             return
-        token = token_at(moments[nearest])
-        assert token is not None
         fault = ("the last " if self._is_one_of_several else "the ") + FAULT_NOUNS[self._fault.kind]
         event = _told_apart(by_moment[moments[nearest]], self._landmarks, self._model)
         text = f"if {fault} comes {side} {event}"
-        if not all(map(token_at, _spread(moments[nearest + 1 :]))):
+        if any(self._try_moment(each).has_failed for each in _spread(moments[nearest + 1 :])):
             text += f" (but not at every {'earlier' if side == 'before' else 'later'} moment)"
-        yield WindowEdge(text, token)
+        yield WindowEdge(text, self._try_moment(moments[nearest]).passing_token)
 
 
 def _first_true(moments: Sequence[int], passes: Callable[[int], bool]) -> int | None:
