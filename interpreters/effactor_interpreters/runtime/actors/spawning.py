@@ -109,7 +109,7 @@ def create(
     if how is DEFAULT and pool is None and check is None and _is_simple_class(factory):
         # Fast path for a simple class. Skipping the checks and options below saves an eighth of the
         # bytecode that a spawn and stop execute.
-        actor = variables.run(factory)
+        actor = system.call_constructor(variables, factory)
         # A `PlainCell` is enough unless someone is tracing messages or listening to events. Check
         # that only now, because the actor's constructor may have added a listener.
         if not (system.traced or system.observed):
@@ -124,7 +124,7 @@ def create(
                 # The real actor will be created in another process. Its proxy calls `check` at that
                 # point, so we must not call it here.
                 check = None
-        actor = variables.run(new_instance, factory)
+        actor = system.call_constructor(variables, new_instance, factory)
     if check is not None:
         check(actor)
     kind = type(actor)

@@ -4,6 +4,7 @@
   libraries a stable order
 * `current`: which simulation runs, and in which thread
 * `asyncio_internals`: the private names of asyncio that the simulator uses, and their check
+* `owner`: an actor as the owner of what it starts
 * `handles`: a callback of the simulated loop
 
 Does not belong here: what the replaced functions do (that is in `sandbox` and `drivers`).

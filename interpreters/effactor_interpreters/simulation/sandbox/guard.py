@@ -1,7 +1,7 @@
 """`guarded()`: patch the standard library, so that simulated code cannot leave the simulation.
 
-Clocks and entropy of the standard library are virtual while a simulation runs, and so is TCP;
-real sockets and processes raise `EscapedEffect` at the call site.
+Clocks and entropy of the standard library are virtual while a simulation runs, and so are TCP and
+UDP; real sockets and processes raise `EscapedEffect` at the call site.
 Everything is patched once for a campaign, that is for all runs of an `explore` or the like, and put
 back afterwards. Other threads, and code outside of a running simulation, get the originals. A name
 that a module has imported by itself, as in `from time import time`, is replaced too (`Patches`).

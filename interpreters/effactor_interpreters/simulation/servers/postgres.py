@@ -74,7 +74,7 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Sequence
 
     from effactor_interpreters.simulation.choices.servers import ServerUrl
-    from effactor_interpreters.simulation.sandbox.sockets import MemorySocket
+    from effactor_interpreters.simulation.sandbox.tcp import MemorySocket
     from effactor_interpreters.simulation.servers.connections import OpenConnections
 
 T = TypeVar("T")

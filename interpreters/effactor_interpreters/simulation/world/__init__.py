@@ -5,6 +5,7 @@
 * `randomness`: the seeded random numbers of programs, handlers and names
 * `counters`: the numbers of steps and events, which give an event its order and its key
 * `participants`: who acts now, and in which process; the names of tasks in reports
+* `ownership`: which actor owns a task, callback, timer, thread or socket
 * `delivery`: turns messages and replies into events; what a stop does to undelivered messages
 * `scheduling`: turns timers, wake-ups and callbacks into events
 * `record`: what has happened so far, for the trace

@@ -81,6 +81,7 @@ class LockstepThread:
 
     Attributes:
         has_job: Whether a job has started and not yet returned.
+        is_closed: Whether the real thread has been told to end.
         is_lost: Whether the thread has failed to hand control back.
         process: The replica that the thread belongs to, or None for the test's process.
     """
@@ -88,6 +89,7 @@ class LockstepThread:
     def __init__(self, name: str, process: object) -> None:
         self.process: object = process
         self.has_job: bool = False
+        self.is_closed: bool = False
         self.is_lost: bool = False
         self._turns = SimpleQueue[Job | None]()
         self._ends_of_turns = SimpleQueue[Job | None]()
@@ -181,6 +183,7 @@ class LockstepThread:
         if self.is_lost:
             self._turns.put(None)
         elif not self.has_job:
+            self.is_closed = True
             self._turns.put(None)
             with moved_to(None):
                 self._join()

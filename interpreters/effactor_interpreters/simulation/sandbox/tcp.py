@@ -1,0 +1,548 @@
+"""`MemorySocket`: in-memory TCP and Unix stream sockets that behave like Linux loopback.
+
+As in a kernel, `send` and `connect` change the other end immediately. What the simulator schedules
+is the moment when the event loop notices. That event is an `Arrival`, which queues the socket's
+reader and writer if they are ready. A socket has at most one pending packet, so writes are merged
+until it arrives. By default, that happens in the loop's next iteration.
+
+An earlier `recv` sees the bytes too, unless they are *late*: they are the second part of a split
+packet, the clock has moved since they were sent, or a partition holds them. A partition also holds
+the end of the stream and a reset, and an attempt to connect waits for its end.
+
+An accepted socket has the owner of its listener. A connection passes to another actor that sends on
+it, because pools lend their connections. A connection to a real server has no owner.
+"""
+
+# We disable these checks because nearly all methods override methods of `socket`.
+# ruff: noqa: A002
+# mypy: disable-error-code="explicit-override"
+# pyright: reportImplicitOverride=false
+
+from __future__ import annotations
+
+import errno
+import socket
+import struct
+from collections.abc import Callable
+from contextlib import suppress
+from dataclasses import dataclass
+from functools import partial
+
+# Import these by name, so that we keep the real functions if a test patches `os` to forbid blocking
+# calls.
+from os import access
+from selectors import EVENT_READ, EVENT_WRITE
+from socket import SO_RCVBUF, SO_SNDBUF, SOCK_STREAM, SOL_SOCKET
+from typing import TYPE_CHECKING, Any, Final
+
+from effactor_interpreters.fibers.synchronous import SECOND
+from effactor_interpreters.simulation.events import not_tried
+from effactor_interpreters.simulation.events.packets import SHOWN_BYTES, Packet
+from effactor_interpreters.simulation.sandbox.body_frames import OPENS_CONNECTION, USES_CONNECTION
+from effactor_interpreters.simulation.sandbox.escapes import escape
+from effactor_interpreters.simulation.sandbox.io_of_bodies import refuse_in_body
+from effactor_interpreters.simulation.sandbox.sockets import AF_UNIX, ANY_HOST, SimulatedSocket
+from effactor_interpreters.simulation.sandbox.threads.calls import ThreadWait
+from effactor_interpreters.simulation.world.ownership import has_crashed, path_of_owner
+
+if TYPE_CHECKING:
+    from effactor_interpreters.simulation.events.events import Arrival
+    from effactor_interpreters.simulation.events.timers import SimulatedTimer
+    from effactor_interpreters.simulation.internals.owner import Owner
+
+
+_CONNECT_SECONDS: Final = 127
+"""After this time, Linux gives up an attempt to connect that gets no answer."""
+
+_GONE: Final = 0
+"""Stands for the file descriptor of a peer that has died. No simulated socket has this number."""
+
+_NO_LINGER: Final = struct.pack("ii", 1, 0)
+"""The value of `SO_LINGER` with which `close` resets the connection."""
+
+_CUTS: Final[dict[str, Callable[[int], int]]] = {
+    "": lambda size: size,
+    "only the first half of ": lambda size: size // 2,
+    "all but the last of ": lambda size: size - 1,
+    "only the first of ": lambda _: 1,
+}
+"""The ways to split a packet in two.
+
+Each key is a phrase for the trace. Each value is a function that returns how many bytes arrive
+first. The splits are meant to fall inside a message's body, its terminator and its header.
+"""
+
+
+@dataclass(slots=True)
+class _HeldConnect:
+    """An attempt to connect that a partition holds.
+
+    Attributes:
+        timeout: The timer at which the attempt fails.
+        packet: The event that continues the attempt, once the partition has ended.
+    """
+
+    address: Any
+    timeout: SimulatedTimer
+    packet: Arrival
+
+
+class MemorySocket(SimulatedSocket):
+    """One end of an in-memory connection, or a listener."""
+
+    type: Any = SOCK_STREAM
+
+    _peer_fd = -1
+    _last_peer_actor: Owner | None = None  # the actor of a peer that is gone, or of a new client
+    _held_connect: _HeldConnect | None = None
+    _server = ""  # the server's address, which decides whether an injected fault applies
+    _can_send = _can_receive = False
+    _is_expecting = False
+    _peer_activity = ""  # describes what the peer has done that the event loop has not noticed yet
+    _in_flight = 0  # how many of the bytes in `_unread` are still in transit
+    # The virtual time at which the bytes in transit were sent. It is -1 if the simulator has split
+    # the packet, and only the first part has arrived.
+    _sent_at = 0
+
+    def __init__(
+        self, family: int = -1, type: int = -1, proto: int = -1, fileno: None = None
+    ) -> None:
+        self._unread = bytearray()
+        super().__init__(family, type, proto, fileno)
+
+    # ------------------------------------------------------------ incoming data and readiness
+
+    def _peer(self) -> MemorySocket | None:
+        peer = self._network.sockets.get(self._peer_fd)
+        return peer if isinstance(peer, MemorySocket) else None
+
+    def _is_connected(self) -> bool:
+        return self._peer_fd >= 0
+
+    def _peer_actor(self) -> Owner | None:
+        peer = self._peer()
+        return self._last_peer_actor if peer is None else peer.actor
+
+    def _is_held(self) -> bool:
+        """Return whether a partition holds what the peer has done since its last packet."""
+        if not (self._peer_activity and self._is_connected()):
+            return False
+        return self._network.is_cut(self._peer_actor(), self.actor)
+
+    def _is_late(self) -> bool:
+        if self._is_held():
+            return True
+        network = self._network
+        # Packets normally take no virtual time. So if the clock has advanced since this packet was
+        # sent, the simulator is delaying it, and `recv` must not see it yet.
+        is_overdue = bool(self._peer_activity) and self._sent_at < network.clock.nanoseconds
+        return is_overdue and self._timeout == 0 and network.max_delay > 0
+
+    def _readable(self) -> int:
+        return max(0, len(self._unread) - (self._in_flight if self._is_late() else 0))
+
+    def _room(self) -> int:
+        peer = self._peer()
+        own = int(self._options[SOL_SOCKET, SO_SNDBUF])
+        return own + int(peer._options[SOL_SOCKET, SO_RCVBUF]) - len(peer._unread) if peer else own
+
+    def ready(self) -> int:
+        if self._backlog is not None:
+            return EVENT_READ if self._backlog else 0
+        if self._held_connect is not None:
+            return 0
+        reads = self._readable() > 0 or not (self._can_receive or self._is_late())
+        return EVENT_READ * reads | EVENT_WRITE * (not self._can_send or self._room() > 0)
+
+    def poll(self) -> None:
+        """Schedule an event if the peer has acted, or if a read or write callback can run."""
+        if self._fd < 0:
+            return
+        is_paused = self._network.ownership.is_paused(self.actor)
+        if is_paused or self._is_held():
+            # The packet's event cannot run the callbacks now, so they need an event of their own.
+            self._expect_readiness()
+        has_news = self._peer_activity or (not is_paused and self._watchers())
+        if has_news and not self._is_expecting:
+            self._is_expecting = True
+            self._expect_packet()
+
+    def _expect_packet(self) -> None:
+        network = self._network
+        size = self._in_flight
+        cuts = [""]
+        # Do not split a real server's replies. That would test the driver, not the user's code.
+        may_split = size > 1 and self.family != AF_UNIX and self._gateway is None
+        if may_split and network.max_delay > 0:
+            network.record.left_out[not_tried.SPLIT_PACKETS] = None
+            if network.splits > 0 and self._sent_at >= 0:
+                # Offer at most `size` ways to split the packet. For a very short packet, further
+                # ways would be duplicates.
+                cuts = list(_CUTS)[:size]
+        is_from_other = bool(self._peer_activity) and self._peer_actor() is not self.actor
+        # A connection that has reached a listener is complete, so no partition holds that news.
+        is_remote = is_from_other and self._is_connected()
+        data = self._first_bytes() if is_remote else b""
+        ways: dict[Packet, Callable[[], object]] = {}
+        for cut in cuts:
+            packet = Packet(cut, self._words(), size, data, is_remote)
+            ways[packet] = self._while_open(partial(MemorySocket._arrive, packet=packet))
+        target = path_of_owner(self.actor)
+        if self._gateway is not None:
+            network.expect(self._gateway.sender, self._gateway.path, ways)
+        elif is_remote or (is_from_other and self._backlog is not None):
+            network.expect(path_of_owner(self._peer_actor()), target, ways)
+        else:
+            network.expect(target if self.actor else network.participants.sender(), target, ways)
+
+    def _words(self) -> str:
+        if self._gateway is not None:
+            return self._gateway.describe_arrival()
+        here, there = map(self._network.label, (self._name, self._peer_name))
+        words = self._peer_activity or "{here} was ready"
+        if self._in_flight:
+            words = "{size} from {there} arrived at {here}"
+        return words.replace("{here}", here).replace("{there}", there)
+
+    def _first_bytes(self) -> bytes:
+        start = max(0, len(self._unread) - self._in_flight)
+        return bytes(self._unread[start : start + SHOWN_BYTES])
+
+    def _arrive(self, packet: Packet) -> None:
+        if self._is_held():
+            # The event was scheduled before the peer acted, or before the socket changed hands.
+            self._call_soon(self._notify, [])
+            return
+        # Update the packet, because more data may have been sent since it was scheduled.
+        packet.words, packet.size = self._words(), self._in_flight
+        if packet.is_remote:
+            packet.data = self._first_bytes()
+        self._in_flight -= _CUTS[packet.cut](self._in_flight)
+        if packet.cut:
+            self._network.splits -= 1
+            self._sent_at = -1
+        else:
+            self._peer_activity = ""
+        self._call_soon(self._notify, self._watchers())
+
+    def _notify(self, handles: list[Any]) -> None:
+        # Allow `poll` to schedule the socket's next event. That was disabled until now, so that the
+        # tasks woken by this read run before the next read.
+        self._is_expecting = False
+        self._run_watchers(handles)
+        if self._peer_activity:
+            self.poll()
+        # Schedule another poll behind the callbacks that were just queued. Those callbacks should
+        # run first, because they often unregister this socket's reader or writer.
+        self._call_soon(self.poll)
+
+    def _on_peer_event(self, news: str, data: bytes = b"") -> None:
+        """Receive *data* or a state change from the peer. *news* describes it for the trace."""
+        if data and self._gateway is not None and self._timeout != 0:
+            # This is a real server's reply to a blocking socket, so make the data readable
+            # immediately. We need no event for its arrival, because resuming the blocked thread is
+            # already an event.
+            self._unread += data
+            return
+        if not self._peer_activity:
+            self._sent_at = self._network.clock.nanoseconds
+        self._peer_activity = news
+        self._unread += data
+        self._in_flight += len(data)
+        self.poll()
+
+    def _take_error(self) -> int:
+        return 0 if self._is_held() else super()._take_error()
+
+    # ------------------------------------------------------------ connecting and closing
+
+    def listen(self, _backlog: int = 0, /) -> None:
+        self._check()
+        self._take_address(self._name)
+        self._backlog = self._backlog or []
+
+    def accept(self) -> tuple[socket.socket, Any]:
+        self._check(errno.EINVAL if self._backlog is None else 0)
+        self._block_thread("accept", EVENT_READ)
+        if not self._backlog:
+            raise self._would_block("accept")
+        accepted: MemorySocket = self._backlog.pop(0)
+        if accepted.owner is None:  # an actor may serve a listener that the test has made
+            accepted.owner = self._network.ownership.current()
+            self._network.ownership.add_node(accepted.owner)
+        return accepted, accepted._peer_name
+
+    def connect_ex(self, address: Any, /) -> int:
+        refuse_in_body(OPENS_CONNECTION)
+        self._block_thread("connect", EVENT_WRITE)
+        self._check()
+        if self._is_connected():
+            return errno.EISCONN
+        if self._held_connect is not None:
+            return errno.EALREADY
+        address = self._address(address)
+        if self.family != AF_UNIX:
+            address = self._reachable(address)
+            loopback = "127.0.0.1" if "." in address[0] else "::1"
+            host = loopback if self._name[0] == ANY_HOST[self.family] else self._name[0]
+            self._set_local_address(self._address((host, self._name[1])))
+        self._server = self._network.label(address)
+        code = self._connect(address)
+        # Blocking sockets and Unix sockets return the result immediately. A non-blocking TCP socket
+        # reports it later, through `SO_ERROR`.
+        if self._timeout != 0 or self.family == AF_UNIX or code == errno.EINPROGRESS:
+            return code
+        self._report_connect(code)
+        return errno.EINPROGRESS
+
+    def _report_connect(self, code: int) -> None:
+        self._error = code
+        self._on_peer_event(
+            f"{{here}} {'could not connect' if code else 'connected'} to {self._server}"
+        )
+
+    def _listener_at(self, address: Any) -> MemorySocket | None:
+        for each in self._network.sockets.values():
+            is_listening = each._is_bound and each._backlog is not None
+            if is_listening and isinstance(each, MemorySocket) and each._is_bound_to(address):
+                return each
+        return None
+
+    def _cut_way_to(self, address: Any) -> tuple[Owner | None, Owner | None] | None:
+        """Return the direction in which a partition blocks the handshake with *address*, if any."""
+        network = self._network
+        listener = self._listener_at(address)
+        server = network.last_owner_at(self.type, address) if listener is None else listener.actor
+        if listener is None and server is None:
+            return None
+        ways = ((self.actor, server), (server, self.actor))
+        return next((way for way in ways if network.is_cut(*way)), None)
+
+    def _connect(self, address: Any) -> int:
+        """Try to connect, and return the errno. It is `EINPROGRESS` if a partition holds us."""
+        network = self._network
+        lead_outside = network.outside.get(address if self.family == AF_UNIX else address[:2])
+        if lead_outside is None:
+            network.ownership.add_node(self.actor)
+        if self._cut_way_to(address) is not None:
+            if self._timeout == 0:
+                self._hold_connect(address, network.clock.nanoseconds + _CONNECT_SECONDS * SECOND)
+                return errno.EINPROGRESS
+            if not self._wait_for_way_to(address):
+                return errno.ETIMEDOUT
+        listener = self._listener_at(address)
+        if listener is None and lead_outside is None:
+            network.refused[self._server] = None
+            has_no_file = isinstance(address, str) and not access(address, 0)
+            return errno.ENOENT if has_no_file else errno.ECONNREFUSED
+        if network.fault("refuse", self._server, "") is not None:
+            return errno.ECONNREFUSED
+        if listener is not None:
+            listener._admit(self, address)
+        elif lead_outside is not None:
+            self.owner = None
+            self._gateway = lead_outside(self, address)
+        return 0
+
+    def _wait_for_way_to(self, address: Any) -> bool:
+        """Block this thread until the partition ends. Return False if the attempt times out."""
+        if not self._blocks_thread():
+            raise self._would_block("connect")
+        seconds = min(self._timeout or _CONNECT_SECONDS, _CONNECT_SECONDS)
+        wait = ThreadWait("socket.connect", lambda: self._cut_way_to(address) is None, seconds)
+        return self._network.threads.wait(wait)
+
+    def _hold_connect(self, address: Any, deadline: int) -> None:
+        """Continue a non-blocking attempt to connect when the partition ends, or at *deadline*."""
+        way = self._cut_way_to(address)
+        assert way is not None
+        scheduler = self._network.scheduler
+        give_up = self._while_open(MemorySocket._give_up_connect)
+        timeout = scheduler.fault_timer(deadline, give_up, "timeout of a connect")
+        words = f"a packet of the handshake with {self._server} arrived"
+        packet = Packet("", words, 0, is_remote=True)
+        ways: dict[Packet, Callable[[], object]] = {
+            packet: self._while_open(MemorySocket._continue_connect)
+        }
+        source, target = map(path_of_owner, way)
+        arrival = scheduler.expect(source, target, ways, prompt=True)
+        self._held_connect = _HeldConnect(address, timeout, arrival)
+
+    def _end_held_connect(self) -> None:
+        held = self._held_connect
+        self._held_connect = None
+        if held is not None:
+            held.timeout.cancel()
+            with suppress(ValueError):  # the packet has just arrived
+                self._network.scheduler.arrivals.remove(held.packet)
+
+    def _give_up_connect(self) -> None:
+        self._end_held_connect()
+        self._report_connect(errno.ETIMEDOUT)
+
+    def _continue_connect(self) -> None:
+        held = self._held_connect
+        assert held is not None
+        self._end_held_connect()
+        if self._cut_way_to(held.address) is None:
+            self._report_connect(self._connect(held.address))
+        else:
+            self._hold_connect(held.address, held.timeout.when)
+
+    def _admit(self, client: MemorySocket, address: Any) -> None:
+        accepted = MemorySocket(self.family, self.type, self.proto)
+        accepted._options = {**self._options}
+        accepted.process = self.process
+        accepted.owner = self.owner
+        self._last_peer_actor = client.actor
+        accepted.accept_client(client, address)
+        self._backlog = [*(self._backlog or ()), accepted]
+        self._on_peer_event(
+            f"a connection from {self._network.label(client._name)} arrived at {{here}}"
+        )
+
+    def accept_client(self, client: MemorySocket, address: Any) -> None:
+        """Make this socket the server's end of the connection from *client* to *address*."""
+        self._server = client._server
+        self._name = self._address(address)
+        self.join(client)
+
+    def join(self, other: MemorySocket) -> None:
+        """Connect this socket and *other* to each other."""
+        for end, peer in ((self, other), (other, self)):
+            end._peer_fd = peer._fd
+            end._peer_name = end._address(peer._name)
+            end._can_send = end._can_receive = True
+
+    def _reset(self) -> None:
+        if self._can_send or self._can_receive:
+            self._error = errno.ECONNRESET if self._can_receive else errno.EPIPE
+        self._can_send = self._can_receive = False
+        self._on_peer_event("a reset from {there} arrived at {here}")
+
+    def shutdown(self, how: int, /) -> None:
+        self.getpeername()
+        self._can_receive &= how == socket.SHUT_WR
+        if how != socket.SHUT_RD and self._can_send:
+            self._can_send = False
+            if peer := self._peer():
+                peer._can_receive = False
+                peer._on_peer_event("the end of the stream from {there} arrived at {here}")
+        self.poll()
+
+    def _has_no_linger(self) -> bool:
+        return bool(self._options.get((SOL_SOCKET, socket.SO_LINGER)) == _NO_LINGER)
+
+    def end_with_owner(self) -> None:
+        """End the connection for the peer, as `close` would, and free the port.
+
+        A connection may be in a pool that outlives its owner, such as an HTTP client's. So it keeps
+        its file descriptor and looks as if the peer had closed it, which every pool can handle.
+        """
+        if not self._is_connected():
+            self._real_close()
+            return
+        self._is_bound = False
+        peer = self._peer()
+        if peer is None or self._gateway is not None:
+            self.shutdown(socket.SHUT_RDWR)
+            return
+        # Bytes that are still under way cause no reset yet, so the peer sees the end of the stream.
+        if len(self._unread) > self._in_flight or self._has_no_linger():
+            self._can_send = False
+            peer._reset()
+        self.shutdown(socket.SHUT_RDWR)
+        peer._last_peer_actor = self.actor
+        peer._peer_fd = self._peer_fd = _GONE
+
+    def _real_close(self) -> None:
+        if self._fd < 0:
+            return
+        self._network.sockets.pop(self._fd, None)
+        self._end_held_connect()
+        if peer := self._peer():
+            peer._last_peer_actor = self.actor
+            # As in TCP, reset the connection if the socket has unread data or a linger time of
+            # zero.
+            if self._unread or self._has_no_linger():
+                peer._reset()
+            else:
+                # Keep `poll` from scheduling events for this closing socket.
+                self._is_expecting = True
+                self.shutdown(socket.SHUT_WR)
+        for waiting in self._backlog or ():
+            waiting.setsockopt(SOL_SOCKET, socket.SO_LINGER, _NO_LINGER)
+            waiting.close()
+        self._fd = -1
+
+    # ------------------------------------------------------------ sending and receiving
+
+    def send(self, data: Any, flags: int = 0, /) -> int:
+        if flags & socket.MSG_OOB:
+            raise escape("socket.send with MSG_OOB")
+        refuse_in_body(USES_CONNECTION)
+        self._block_thread("send", EVENT_WRITE)
+        owner = self.process
+        if owner is not None and owner is not self._network.participants.current_process():
+            # Several processes share this socket, so killing its creator must not close it.
+            self.process = None
+        self._pass_to_sender()
+        # Never store the memoryview in a variable. A traceback could keep it alive, and the caller
+        # could then not resize its buffer.
+        peer = self._peer()
+        size = memoryview(data).nbytes
+        if self._error and self._is_held():
+            self._check()
+            return size  # the connection has been reset, but that news cannot get here
+        is_broken = not self._can_send or (peer is None and self.family == AF_UNIX)
+        self._check(self.getsockopt(SOL_SOCKET, socket.SO_ERROR) or errno.EPIPE * is_broken)
+        # Normally one free byte of buffer space is enough to send. But a blocking send on the event
+        # loop's thread needs room for all its data, because it cannot wait for more space.
+        if self._room() < (1 if self._timeout == 0 or self._blocks_thread() else size):
+            raise self._would_block("send")
+        sent = bytes(memoryview(data).cast("B")[: self._room()])
+        if sent and peer:
+            lost = self._network.fault("reset", self._server, "", "half")
+            # An injected reset delivers either none or half of the data before the connection
+            # breaks.
+            if arrives := sent if lost is None else sent[: len(sent) // 2 if lost else 0]:
+                peer._on_peer_event("data", arrives)
+            if lost is not None:
+                peer._reset()
+                self._reset()
+        # The peer has closed its socket. As on Linux, this send succeeds, but it resets the
+        # connection. That needs the bytes to get there.
+        elif sent and not self._network.is_cut(self.actor, self._peer_actor()):
+            self._reset()
+        return len(sent)
+
+    def _pass_to_sender(self) -> None:
+        """Give an actor's connection to the actor that sends on it, as a pool has lent it."""
+        if self.owner is None:
+            return
+        sender = self._network.ownership.current()
+        if sender is not None and sender is not self.owner and not has_crashed(sender):
+            self.owner = sender
+            self._network.ownership.add_node(sender)
+
+    def recv(self, size: int, flags: int = 0, /) -> bytes:
+        self._check()
+        if flags & ~socket.MSG_PEEK:
+            raise escape("socket.recv with flags other than MSG_PEEK")
+        if size:
+            self._block_thread("recv", EVENT_READ)
+        if size and not self._readable():
+            if self._can_receive or self._is_late():
+                raise self._would_block("recv")
+            # Raise any pending error except EPIPE. Only `send` reports EPIPE, while `recv` just
+            # sees the end of the stream.
+            if self._error != errno.EPIPE:
+                self._check(self.getsockopt(SOL_SOCKET, socket.SO_ERROR))
+            self.getpeername()
+            return b""
+        data = bytes(self._unread[: min(size, self._readable())])
+        if not flags:
+            del self._unread[: len(data)]
+        for end in (self._peer() or self, self):
+            end.poll()
+        return data
