@@ -3,8 +3,8 @@
 * `injection`: injects faults as a token, a plan or the search dictates, and heals them
 * `budget`: whether the limits of `Faults` and its `recoverable` allow another fault
 * `offers`: which faults would make a difference now, and so are offered to the search
-* `events`: how likely each kind is in a run (swarm testing); the ways to split actors into a
-  partition; the faults that are currently in effect
+* `random_faults`: which of the offered faults a random run takes, and when
+* `events`: the ways to split actors into a partition; the faults that are currently in effect
 * `actions`: what a fault does to a message, a mailbox, an actor or the network
 * `crashes`: crashes and restarts an actor, and fails the asks that it was handling
 * `replicas`: kills and pauses the process of a system; what belongs to it; when its lease ends
