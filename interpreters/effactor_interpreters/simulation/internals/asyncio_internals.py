@@ -51,6 +51,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
     from contextvars import Context
     from selectors import BaseSelector
+    from socket import socket
 
     from effactor_interpreters.simulation.internals.patches import Patches
 
@@ -118,6 +119,8 @@ REQUIREMENTS: Final = PrivateNames(
     Defined(_LOOP, "_check_callback", arguments=3),
     Used(_SELECTOR_LOOP, "_selector"),
     Used(_SELECTOR_LOOP, "_transports"),
+    Defined(_SELECTOR_LOOP, "_make_socket_transport"),
+    Defined(_SELECTOR_LOOP, "_make_ssl_transport"),
     Defined(_SELECTOR_LOOP, "_make_self_pipe", arguments=1),
     *_OF_UNIX_SERVERS,
     # Transports
@@ -397,6 +400,27 @@ class OpenLoop(asyncio.SelectorEventLoop):
     async def _create_server_getaddrinfo(self, *args: object, **kwargs: object) -> list[object]:
         infos = await cast("Any", super())._create_server_getaddrinfo(*args, **kwargs)
         return [self.server_address(info) for info in infos]
+
+    def _make_socket_transport(self, sock: socket, *args: object, **kwargs: Any) -> object:
+        _drop_if_server_closed(sock, kwargs.get("server"))
+        return cast("Any", super())._make_socket_transport(sock, *args, **kwargs)
+
+    def _make_ssl_transport(self, sock: socket, *args: object, **kwargs: Any) -> object:
+        _drop_if_server_closed(sock, kwargs.get("server"))
+        return cast("Any", super())._make_ssl_transport(sock, *args, **kwargs)
+
+
+def _drop_if_server_closed(accepted: socket, server: asyncio.Server | None) -> None:
+    """Close a connection whose server has closed since it accepted the connection.
+
+    asyncio drops such a connection too, because an assertion in `Server._attach` fails. But it
+    leaves half a transport to the garbage collector, which warns during a later run. This can go
+    when asyncio closes the socket itself:
+    https://github.com/python/cpython/blob/v3.11.7/Lib/asyncio/selector_events.py
+    """
+    if server is not None and not server.sockets:
+        accepted.close()
+        raise ConnectionAbortedError("the server has closed")
 
 
 def patch_real_loops(patches: Patches) -> None:
