@@ -89,7 +89,10 @@ class Sample:
     """The faults of `RUNS` random runs, after a first run in the default order."""
 
     def __init__(
-        self, test: Callable[[Simulation], object], faults: Faults, chooser: Callable[[], InOrder] = InOrder
+        self,
+        test: Callable[[Simulation], object],
+        faults: Faults,
+        chooser: Callable[[], InOrder] = InOrder,
     ) -> None:
         def scenario(sim: Simulation) -> None:
             test(sim)

@@ -201,7 +201,7 @@ class _AtRate:
     def pick(
         self,
         offers: Sequence[FaultEvent],
-        events: Sequence[SimulatedEvent],  # noqa: ARG002 - the rate is the same for all events
+        events: Sequence[SimulatedEvent],
     ) -> FaultEvent | None:
         if not self._has_begun() or self._uniform() >= self._rate:
             return None
