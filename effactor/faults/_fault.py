@@ -216,7 +216,8 @@ def crash(
         after_event: Crash after the step in which the actor handles its n-th message.
         before_effect: Crash before the n-th effect of the programs that the actor runs.
         after_effect: Crash after the start of this effect, when its message is already sent.
-        at: Crash at this virtual time, in seconds.
+        at: Crash at this virtual time, in seconds. If the actor has not started by then, crash as
+            soon as it has.
 
     Returns:
         The fault.

@@ -64,6 +64,7 @@ class CellExtras:
 
     # Start and restarts.
     starting: bool = False  # whether `on_started` has yet to run
+    is_in_start: bool = False  # whether the start has begun, and `on_started` has not yet returned
     started_middlewares: int = 0  # how many middlewares have started and not yet stopped
     instance: int = 0  # the number of the current actor instance; each restart adds one
     instance_over: bool = False  # true if `on_stopped` has already run or must be skipped
