@@ -3,12 +3,20 @@
 from __future__ import annotations
 
 import asyncio
+import gc
 import sys
+from contextlib import asynccontextmanager
+from typing import TYPE_CHECKING, Any
 
 import pytest
 
+from effactor import Actor, ActorSystem, stream_agents
+from effactor.durable import Durable
 from effactor.errors import Livelock
-from effactor.interpreters import simulate
+from effactor.interpreters import Simulation, simulate
+
+if TYPE_CHECKING:
+    from collections.abc import AsyncGenerator, Callable
 
 
 def test_an_error_in_the_cleanup_of_an_abandoned_task_is_not_printed(
@@ -36,4 +44,138 @@ def test_an_error_in_the_cleanup_of_an_abandoned_task_is_not_printed(
 
     run = simulate(never_ends, max_steps=20)
     assert isinstance(run.error, Livelock)
+    assert unraisable == []
+
+
+@asynccontextmanager
+async def connection(log: list[str]) -> AsyncGenerator[None]:
+    try:
+        yield
+    finally:
+        await disconnect(log)
+
+
+async def disconnect(log: list[str]) -> None:
+    try:
+        await asyncio.Event().wait()
+    finally:
+        try:
+            await asyncio.Event().wait()
+        finally:
+            log.append("inner")
+
+
+@asynccontextmanager
+async def task_group(log: list[str]) -> AsyncGenerator[None]:
+    async with asyncio.TaskGroup() as group:
+        group.create_task(asyncio.Event().wait())
+        async with connection(log):
+            yield
+
+
+@asynccontextmanager
+async def app(log: list[str]) -> AsyncGenerator[None]:
+    shop = stream_agents.App("shop")
+
+    @shop.agent(shop.topic("orders", value_type=int))
+    async def count(stream: Any) -> None:
+        async for _ in stream:
+            pass
+
+    async with shop.test_context(), connection(log):
+        yield
+
+
+@asynccontextmanager
+async def system(log: list[str]) -> AsyncGenerator[None]:
+    async with ActorSystem("inner"), connection(log):
+        yield
+
+
+@asynccontextmanager
+async def durable(log: list[str]) -> AsyncGenerator[None]:
+    async with (
+        ActorSystem("inner", store="shop.db") as inner,
+        Durable(inner, "runs.db", []),
+        connection(log),
+    ):
+        yield
+
+
+def deadlock(_sim: Simulation) -> None:
+    """Nothing else happens, so the test waits for ever."""
+
+
+def escape(_sim: Simulation) -> None:
+    asyncio.get_running_loop().call_later(1, asyncio.get_running_loop().stop)
+
+
+def violation(sim: Simulation) -> None:
+    late: list[None] = []
+    sim.always(lambda: not late)
+    asyncio.get_running_loop().call_later(1, late.append, None)
+
+
+def livelock(_sim: Simulation) -> None:
+    asyncio.get_running_loop().call_later(1, livelock, _sim)
+
+
+def abort(sim: Simulation) -> None:
+    """Let the choice of the next event raise, as a strategy does when it gives a run up."""
+
+    def choose(*_args: object, **_options: object) -> None:
+        raise RuntimeError("aborted")
+
+    loop = asyncio.get_running_loop()
+    loop.call_later(1, setattr, sim._world.options, "choose", choose)
+    loop.call_later(2, list)
+
+
+@pytest.mark.parametrize("place", ["test", "handler", "generator"])
+@pytest.mark.parametrize(
+    ("block", "failure"),
+    [
+        (app, violation),
+        (connection, deadlock),
+        (task_group, livelock),
+        (system, escape),
+        (durable, deadlock),
+        (durable, violation),
+        (app, abort),
+    ],
+)
+def test_a_failed_run_leaves_no_coroutine_to_the_collector(
+    monkeypatch: pytest.MonkeyPatch, block: Any, failure: Callable[[Simulation], None], place: str
+) -> None:
+    unraisable: list[object] = []
+    monkeypatch.setattr(sys, "unraisablehook", lambda each: unraisable.append(each.exc_value))
+    log: list[str] = []
+
+    async def work() -> None:
+        try:
+            async with block(log):
+                await asyncio.Event().wait()
+        finally:
+            log.append("outer")
+
+    async def items() -> AsyncGenerator[None]:
+        yield await work()
+
+    class Worker(Actor[str]):
+        async def on_receive(self, message: str) -> None:
+            await work()
+
+    async def scenario(sim: Simulation) -> None:
+        failure(sim)
+        if place == "handler":
+            worker = await sim.system.spawn(Worker)
+            await worker.ask("work")
+        elif place == "generator":
+            await anext(items(), None)
+        else:
+            await work()
+
+    assert simulate(scenario, max_steps=100).error is not None
+    assert log == ["inner", "outer"]
+    gc.collect()
     assert unraisable == []

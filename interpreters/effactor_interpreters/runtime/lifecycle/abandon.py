@@ -8,16 +8,19 @@ from typing import TYPE_CHECKING
 from effactor_interpreters.runtime.state.replies import ProgramWait
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Callable, Iterable
 
     from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.runtime.turns.turn import Driver
 
 
-def abandon(system: System, crashed: Iterable[Driver] = ()) -> None:
+def abandon(
+    system: System, crashed: Iterable[Driver] = (), unwind: Callable[[object], None] | None = None
+) -> None:
     """Close all suspended handlers and programs, without running any further operations.
 
-    *crashed* holds the handlers that earlier calls of `crash` left unfinished.
+    *crashed* holds the handlers that earlier calls of `crash` left unfinished. *unwind* ends a
+    handler more thoroughly than `close` does, if the caller can let all its cleanups run.
     """
     for run in list(system.runs):
         run.fiber.abandon()
@@ -31,5 +34,7 @@ def abandon(system: System, crashed: Iterable[Driver] = ()) -> None:
     for driver in drivers:
         if isinstance(driver.waiting, ProgramWait):
             driver.waiting.fiber.abandon()
+        if unwind is not None:
+            unwind(driver.steps)
         with suppress(Exception):  # a handler may raise or await again while we close it
             driver.close()
