@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import asyncio
 import importlib
+import py_compile
 import sys
+from itertools import count
 from typing import TYPE_CHECKING, Any
 from weakref import WeakSet
 
@@ -14,7 +16,7 @@ from simulation.auditing import auditing
 from effactor.interpreters import explore, simulate
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Callable, Iterator
     from pathlib import Path
 
 SOURCE = """
@@ -26,14 +28,35 @@ def annotation(): return set[int]
 """
 
 
+_numbers = count()
+
+
 @pytest.fixture
-def library(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Any]:
-    (tmp_path / "a_pool-1.0.dist-info").mkdir()
-    (tmp_path / "a_pool-1.0.dist-info/RECORD").write_text("a_pool.py,,")
-    (tmp_path / "a_pool.py").write_text(SOURCE)
-    monkeypatch.setattr(sys, "path", [str(tmp_path), *sys.path])
-    yield importlib.import_module("a_pool")
-    del sys.modules["a_pool"]
+def install(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Callable[[str], Any]]:
+    """Return a function that installs and imports a library, which has only a `.pyc` file."""
+    folder = tmp_path / "site-packages"
+    folder.mkdir()
+    monkeypatch.setattr(sys, "path", [str(folder), *sys.path])
+    names: list[str] = []
+
+    def install(source: str) -> Any:
+        name = f"a_pool_{next(_numbers)}"
+        file = folder / f"{name}.py"
+        file.write_text(source)
+        py_compile.compile(str(file), f"{file}c", doraise=True)
+        file.unlink()
+        importlib.invalidate_caches()
+        names.append(name)
+        return importlib.import_module(name)
+
+    yield install
+    for name in names:
+        del sys.modules[name]
+
+
+@pytest.fixture
+def library(install: Callable[[str], Any]) -> Any:
+    return install(SOURCE)
 
 
 def test_objects_come_in_the_order_in_which_they_were_added(library: Any) -> None:
@@ -106,3 +129,125 @@ def test_all_tasks_are_cancelled_alike_in_each_run() -> None:
     with auditing(1):
         verdict = explore(scenario, schedules=20)
     assert verdict.ok, verdict
+
+
+# ------------------------------------------------------------ which modules get the stable set
+
+
+def assert_keeps_order(make: Callable[[], set[object]]) -> None:
+    def scenario() -> None:
+        things, pool = [object() for _ in range(50)][::-1], make()
+        for thing in things:
+            pool.add(thing)
+        assert list(pool) == things
+
+    assert simulate(scenario).error is None
+
+
+@pytest.mark.parametrize(
+    "imports",
+    [
+        "from anyio import sleep",
+        "import asyncio as aio",
+        "from asyncio import Queue",
+        "from asyncio import Future",
+        "from asyncio import get_running_loop",
+        "from asyncio import locks",
+        "from anyio.abc import TaskGroup",
+    ],
+)
+def test_each_form_of_import_counts(install: Callable[[str], Any], imports: str) -> None:
+    assert_keeps_order(install(f"{imports}\ndef make(): return set()").make)
+
+
+@pytest.mark.parametrize(
+    "check",
+    [
+        "type(value) == set",
+        "type(value) in (list, set)",
+        "{set: True}[type(value)]",
+        "TABLE[type(value)]",
+        "isinstance(value, set) and value is not ...",
+        "asyncio.Event.set is not value",
+    ],
+)
+def test_other_checks_of_the_type_work_on_stable_sets(
+    install: Callable[[str], Any], check: str
+) -> None:
+    library = install(
+        "import asyncio, collections\nTABLE = {set: True}\n"
+        f"def make(): return collections.defaultdict(set)[0]\ndef check(value): return {check}"
+    )
+    assert simulate(lambda: [library.check({1}), library.check(library.make())]).value == [True] * 2
+    assert_keeps_order(library.make)
+
+
+@pytest.mark.parametrize(
+    "source",
+    [
+        "def check(value): return type(value) is set",
+        "def check(value): return set is value.__class__",
+        "def check(value): return not (type(value)\n is not\n set)",
+        "def check(value): return all(type(each) is set for each in [value])",
+        "class A:\n @staticmethod\n def f(v): return type(v) is set\ndef check(v): return A.f(v)",
+        "TABLE = {0: lambda v: type(v) is set}\ndef check(v): return TABLE[0](v)",
+        "def wrap(f): return lambda v: f(v)\n@wrap\ndef check(v): return type(v) is set",
+    ],
+)
+def test_a_module_that_compares_by_identity_keeps_the_real_class(
+    install: Callable[[str], Any], source: str
+) -> None:
+    library = install(f"from asyncio import sleep\ndef make(): return set()\n{source}")
+    assert simulate(lambda: [library.check({1}), library.check(library.make())]).value == [True] * 2
+
+
+def test_pydantic_builds_a_model_of_such_a_module(install: Callable[[str], Any]) -> None:
+    library = install(
+        "from __future__ import annotations\nfrom asyncio import Queue\nimport pydantic\n"
+        "def make():\n"
+        " class Room(pydantic.BaseModel):\n"
+        "  ids: set[int]\n"
+        "  tags: set\n"
+        "  seen: set[str] = pydantic.Field(default_factory=set)\n"
+        " return Room(ids=['1'], tags=[2]).model_dump_json()"
+    )
+    assert simulate(library.make).value == '{"ids":[1],"tags":[2],"seen":[]}'
+
+
+# ------------------------------------------------------------ the note of a report
+
+
+def notes_of(scenario: Callable[[], object]) -> str:
+    error = simulate(scenario).error
+    assert error is not None
+    return " ".join(getattr(error, "__notes__", ()))
+
+
+def test_an_error_in_a_module_with_the_replaced_name_has_a_note(
+    install: Callable[[str], Any],
+) -> None:
+    library = install("import asyncio\ndef check(v):\n kind = set\n assert type(v) is kind")
+
+    async def in_a_task_group() -> None:
+        async def check() -> None:
+            library.check({1})
+
+        async with asyncio.TaskGroup() as group:
+            group.create_task(check())
+
+    expected = f"the simulator has replaced `set` in {library.__name__}"
+    assert expected in notes_of(in_a_task_group)
+    assert expected in str(explore(lambda: library.check({1}), 2))
+
+
+def test_an_error_in_a_library_that_has_got_a_stable_set_has_a_note(
+    install: Callable[[str], Any], library: Any
+) -> None:
+    strict = install("def check(value): assert type(value) is set")
+    assert "subclass of `set`" in notes_of(lambda: strict.check(library.make()))
+
+
+def test_other_errors_have_no_note_on_sets(install: Callable[[str], Any], library: Any) -> None:
+    plain = install("import asyncio\ndef fail(): asyncio.Event().set(); raise KeyError")
+    assert notes_of(plain.fail) == ""
+    assert notes_of(lambda: library.make().missing) == ""

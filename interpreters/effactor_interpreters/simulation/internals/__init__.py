@@ -1,7 +1,8 @@
 """The simulator's low-level hooks into Python, which know nothing about events or actors.
 
-* `patches`: replaces attributes, also names copied by `from time import time`; gives the sets of
-  libraries a stable order
+* `patches`: replaces attributes, also names copied by `from time import time`
+* `library_sets`: gives the sets of libraries a stable order
+* `unwinding`: ends the coroutines that a run leaves behind
 * `current`: which simulation runs, and in which thread
 * `asyncio_internals`: the private names of asyncio that the simulator uses, and their check
 * `owner`: an actor as the owner of what it starts

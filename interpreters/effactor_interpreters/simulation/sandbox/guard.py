@@ -43,7 +43,8 @@ from effactor_interpreters.simulation.internals.asyncio_internals import (
     switch_loop,
 )
 from effactor_interpreters.simulation.internals.current import is_simulated, moved_to
-from effactor_interpreters.simulation.internals.patches import Patches, StableSet
+from effactor_interpreters.simulation.internals.library_sets import StableSet
+from effactor_interpreters.simulation.internals.patches import Patches
 from effactor_interpreters.simulation.sandbox import (
     debugger,
     io_of_bodies,

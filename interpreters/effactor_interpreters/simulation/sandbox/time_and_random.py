@@ -34,7 +34,8 @@ from typing_extensions import override
 
 from effactor._internal.private_names import PYTHON, Defined, PrivateNames, Used
 from effactor_interpreters.simulation.internals.current import is_simulated
-from effactor_interpreters.simulation.internals.patches import Patches, insertion_order
+from effactor_interpreters.simulation.internals.library_sets import insertion_order
+from effactor_interpreters.simulation.internals.patches import Patches
 from effactor_interpreters.simulation.sandbox.impure_bodies import (
     CLOCK,
     RANDOM,
