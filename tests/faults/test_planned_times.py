@@ -70,7 +70,7 @@ def test_a_pause_that_has_waited_lasts_its_whole_time() -> None:
     def scenario(sim: Simulation) -> float:
         node = sim.spawn(Recovering, "node")
         sim.run(node.free_ask("ping"))
-        return sim.run(free_now())
+        return sim.run(free_now()).second
 
     plan = pause("/node", at=1, lasting=4)
     assert simulate(scenario, faults=Faults(plan=plan)).value == 6

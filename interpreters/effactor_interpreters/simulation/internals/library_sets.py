@@ -164,13 +164,14 @@ def _functions_of(module: dict[str, Any]) -> Iterator[FunctionType]:
         kind: type[Any] = type(value)
         if id(value) in seen or issubclass(kind, ModuleType):
             continue
+        inside: list[object]
         if kind is FunctionType:
             if value.__globals__ is module:
                 yield value
-            inside = [*(value.__closure__ or ()), *vars(value).values()]
+            inside = [*(value.__closure__ or ()), *value.__dict__.values()]
         elif issubclass(kind, type):
             # Compare only the package, because libraries give their classes a public `__module__`.
-            inside = list(vars(value).values()) if _package_of(value) == package else []
+            inside = list(value.__dict__.values()) if _package_of(value) == package else []
         elif wrappers < _MAX_WRAPPERS:
             pending += [(each, wrappers + 1) for each in get_referents(value)]
             continue
@@ -196,6 +197,8 @@ def _reads_set(instruction: dis.Instruction) -> bool:
 
 
 def _has_set_in_identity_test(code: CodeType) -> bool:
+    if dis.opmap["IS_OP"] not in code.co_code:  # a quick check, because `dis` is slow
+        return False
     instructions = list(dis.get_instructions(code))
     names = [each.positions for each in instructions if _reads_set(each)]
     tests = [each.positions for each in instructions if each.opname == "IS_OP"]
@@ -246,7 +249,7 @@ def _raising_frames(error: BaseException) -> Iterator[FrameType]:
             continue
         seen.add(id(each))
         pending.append(each.__cause__)
-        if issubclass(type(each), BaseExceptionGroup):  # pyright: ignore[reportUnknownArgumentType]
+        if issubclass(type(each), BaseExceptionGroup):
             pending += each.exceptions
         frames = [frame for frame, _ in walk_tb(each.__traceback__)]
         frames = [frame for frame in frames if not is_stdlib_or_effactor(frame.f_code.co_filename)]

@@ -61,7 +61,8 @@ def _awaited_by(outer: object) -> Iterator[object]:
         if not inner or not (type(inner[0]) in _AWAITED or type(inner[0]).__name__ in _WRAPPERS):
             return
         outer = inner[0]
-        if type(outer) is not AsyncGeneratorType:  # it can only be reached through its wrapper
+        kind: type[Any] = type(outer)
+        if kind is not AsyncGeneratorType:  # it can only be reached through its wrapper
             yield outer
 
 
