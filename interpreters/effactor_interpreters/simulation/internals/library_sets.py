@@ -38,6 +38,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from typing_extensions import override
 
+from effactor._internal.quoting import class_of
 from effactor_interpreters.fibers.user_code import is_stdlib_or_effactor, is_user_file
 
 if TYPE_CHECKING:
@@ -143,7 +144,7 @@ def is_own_module(module: dict[str, Any]) -> bool:
 def _package_of(value: Any) -> str:
     """Return the top-level package of a module, class or function, or "" for other values."""
     # `isinstance` and normal attribute access would evaluate lazy objects and lazy modules.
-    kind: type[Any] = type(value)
+    kind = class_of(value)
     name: object = None
     if kind is FunctionType or kind is BuiltinFunctionType:
         name = value.__module__
@@ -161,7 +162,7 @@ def _functions_of(module: dict[str, Any]) -> Iterator[FunctionType]:
     pending = [(value, 0) for name, value in module.items() if name != "__builtins__"]
     while pending:
         value, wrappers = pending.pop()
-        kind: type[Any] = type(value)
+        kind = class_of(value)
         if id(value) in seen or issubclass(kind, ModuleType):
             continue
         inside: list[object]
