@@ -7,7 +7,8 @@ until it arrives. By default, that happens in the loop's next iteration.
 
 An earlier `recv` sees the bytes too, unless they are *late*: they are the second part of a split
 packet, the clock has moved since they were sent, or a partition holds them. A partition also holds
-the end of the stream and a reset, and an attempt to connect waits for its end.
+the end of the stream and a reset, and an attempt to connect waits for its end. Bytes for a closed
+socket cause their reset only when they get there.
 
 An accepted socket has the owner of its listener. A connection passes to another actor that sends on
 it, because pools lend their connections. A connection to a real server has no owner.
@@ -54,6 +55,9 @@ if TYPE_CHECKING:
 _CONNECT_SECONDS: Final = 127
 """After this time, Linux gives up an attempt to connect that gets no answer."""
 
+_OWN_TIMEOUT: Final = errno.EWOULDBLOCK
+"""What `connect_ex` returns if the timeout of the socket ends the attempt."""
+
 _GONE: Final = 0
 """Stands for the file descriptor of a peer that has died. No simulated socket has this number."""
 
@@ -97,7 +101,10 @@ class MemorySocket(SimulatedSocket):
     _held_connect: _HeldConnect | None = None
     _server = ""  # the server's address, which decides whether an injected fault applies
     _can_send = _can_receive = False
-    _is_expecting = False
+    _has_shut_down = False  # whether this end has ended its stream
+    _is_ended_by_peer = False  # whether the peer has ended its stream, or the connection is reset
+    _has_end_arrived = False  # whether that news has arrived, so that nothing can hold it any more
+    _is_expecting = _is_expecting_reset = False
     _peer_activity = ""  # describes what the peer has done that the event loop has not noticed yet
     _in_flight = 0  # how many of the bytes in `_unread` are still in transit
     # The virtual time at which the bytes in transit were sent. It is -1 if the simulator has split
@@ -138,6 +145,17 @@ class MemorySocket(SimulatedSocket):
         is_overdue = bool(self._peer_activity) and self._sent_at < network.clock.nanoseconds
         return is_overdue and self._timeout == 0 and network.max_delay > 0
 
+    def _is_at_end(self) -> bool:
+        """Return whether this socket knows that no further bytes will come."""
+        return not self._can_receive and (self._has_end_arrived or not self._is_late())
+
+    def _is_over(self) -> bool:
+        """Return whether TCP has forgotten the connection, after a reset or after both ends."""
+        if self.family == AF_UNIX or self._can_send or not self._is_ended_by_peer:
+            return False
+        peer = self._peer()
+        return not (self._is_late() or (peer is not None and peer._is_held()))
+
     def _readable(self) -> int:
         return max(0, len(self._unread) - (self._in_flight if self._is_late() else 0))
 
@@ -151,7 +169,7 @@ class MemorySocket(SimulatedSocket):
             return EVENT_READ if self._backlog else 0
         if self._held_connect is not None:
             return 0
-        reads = self._readable() > 0 or not (self._can_receive or self._is_late())
+        reads = self._readable() > 0 or self._is_at_end()
         return EVENT_READ * reads | EVENT_WRITE * (not self._can_send or self._room() > 0)
 
     def poll(self) -> None:
@@ -223,6 +241,7 @@ class MemorySocket(SimulatedSocket):
             self._sent_at = -1
         else:
             self._peer_activity = ""
+            self._has_end_arrived = self._is_ended_by_peer
         self._call_soon(self._notify, self._watchers())
 
     def _notify(self, handles: list[Any]) -> None:
@@ -271,6 +290,12 @@ class MemorySocket(SimulatedSocket):
             accepted.owner = self._network.ownership.current()
             self._network.ownership.add_node(accepted.owner)
         return accepted, accepted._peer_name
+
+    def connect(self, address: Any, /) -> None:
+        code = self.connect_ex(address)
+        if code == _OWN_TIMEOUT:
+            raise TimeoutError("timed out")
+        self._check(code)
 
     def connect_ex(self, address: Any, /) -> int:
         refuse_in_body(OPENS_CONNECTION)
@@ -328,8 +353,9 @@ class MemorySocket(SimulatedSocket):
             if self._timeout == 0:
                 self._hold_connect(address, network.clock.nanoseconds + _CONNECT_SECONDS * SECOND)
                 return errno.EINPROGRESS
-            if not self._wait_for_way_to(address):
-                return errno.ETIMEDOUT
+            seconds = min(self._timeout or _CONNECT_SECONDS, _CONNECT_SECONDS)
+            if not self._wait_for_way_to(address, seconds):
+                return _OWN_TIMEOUT if seconds < _CONNECT_SECONDS else errno.ETIMEDOUT
         listener = self._listener_at(address)
         if listener is None and lead_outside is None:
             network.refused[self._server] = None
@@ -344,11 +370,10 @@ class MemorySocket(SimulatedSocket):
             self._gateway = lead_outside(self, address)
         return 0
 
-    def _wait_for_way_to(self, address: Any) -> bool:
+    def _wait_for_way_to(self, address: Any, seconds: float) -> bool:
         """Block this thread until the partition ends. Return False if the attempt times out."""
         if not self._blocks_thread():
             raise self._would_block("connect")
-        seconds = min(self._timeout or _CONNECT_SECONDS, _CONNECT_SECONDS)
         wait = ThreadWait("socket.connect", lambda: self._cut_way_to(address) is None, seconds)
         return self._network.threads.wait(wait)
 
@@ -418,15 +443,36 @@ class MemorySocket(SimulatedSocket):
         if self._can_send or self._can_receive:
             self._error = errno.ECONNRESET if self._can_receive else errno.EPIPE
         self._can_send = self._can_receive = False
+        self._is_ended_by_peer = True
         self._on_peer_event("a reset from {there} arrived at {here}")
+
+    def _expect_reset(self) -> None:
+        """Reset the connection when our bytes, which are under way, reach the closed peer."""
+        if self._is_expecting_reset:
+            return
+        self._is_expecting_reset = True
+        there = self._network.label(self._peer_name)
+        packet = Packet("", f"bytes arrived at {there}, which is closed", 0, is_remote=True)
+        source = path_of_owner(self.actor)
+        target = path_of_owner(self._peer_actor())
+        self._network.expect(source, target, {packet: self._while_open(MemorySocket._reset)})
+
+    def getpeername(self) -> Any:
+        self._check(errno.ENOTCONN if self._is_over() else 0)
+        return super().getpeername()
 
     def shutdown(self, how: int, /) -> None:
         self.getpeername()
+        self._shut_down(how)
+
+    def _shut_down(self, how: int) -> None:
         self._can_receive &= how == socket.SHUT_WR
+        self._has_shut_down |= how != socket.SHUT_RD
         if how != socket.SHUT_RD and self._can_send:
             self._can_send = False
             if peer := self._peer():
                 peer._can_receive = False
+                peer._is_ended_by_peer = True
                 peer._on_peer_event("the end of the stream from {there} arrived at {here}")
         self.poll()
 
@@ -439,21 +485,30 @@ class MemorySocket(SimulatedSocket):
         A connection may be in a pool that outlives its owner, such as an HTTP client's. So it keeps
         its file descriptor and looks as if the peer had closed it, which every pool can handle.
         """
-        if not self._is_connected():
+        # A connection in a backlog is already closed if its listener has ended first.
+        if self._fd < 0 or not self._is_connected():
             self._real_close()
             return
         self._is_bound = False
         peer = self._peer()
         if peer is None or self._gateway is not None:
-            self.shutdown(socket.SHUT_RDWR)
+            self._shut_down(socket.SHUT_RDWR)
             return
-        # Bytes that are still under way cause no reset yet, so the peer sees the end of the stream.
-        if len(self._unread) > self._in_flight or self._has_no_linger():
+        self._hang_up(peer, under_way=self._in_flight)
+        self._shut_down(socket.SHUT_RDWR)
+        peer._peer_fd = self._peer_fd = _GONE
+
+    def _hang_up(self, peer: MemorySocket, *, under_way: int) -> None:
+        """Tell *peer* that this end is gone. So many of the unread bytes have not arrived yet."""
+        peer._last_peer_actor = self.actor
+        # As in TCP, reset the connection if the socket has unread data or a linger time of zero.
+        if len(self._unread) > under_way or self._has_no_linger():
             self._can_send = False
             peer._reset()
-        self.shutdown(socket.SHUT_RDWR)
-        peer._last_peer_actor = self.actor
-        peer._peer_fd = self._peer_fd = _GONE
+            return
+        self._shut_down(socket.SHUT_WR)
+        if self._unread:
+            peer._expect_reset()
 
     def _real_close(self) -> None:
         if self._fd < 0:
@@ -461,15 +516,9 @@ class MemorySocket(SimulatedSocket):
         self._network.sockets.pop(self._fd, None)
         self._end_held_connect()
         if peer := self._peer():
-            peer._last_peer_actor = self.actor
-            # As in TCP, reset the connection if the socket has unread data or a linger time of
-            # zero.
-            if self._unread or self._has_no_linger():
-                peer._reset()
-            else:
-                # Keep `poll` from scheduling events for this closing socket.
-                self._is_expecting = True
-                self.shutdown(socket.SHUT_WR)
+            # Keep `poll` from scheduling events for this closing socket.
+            self._is_expecting = True
+            self._hang_up(peer, under_way=self._in_flight if self._is_held() else 0)
         for waiting in self._backlog or ():
             waiting.setsockopt(SOL_SOCKET, socket.SO_LINGER, _NO_LINGER)
             waiting.close()
@@ -491,7 +540,7 @@ class MemorySocket(SimulatedSocket):
         # could then not resize its buffer.
         peer = self._peer()
         size = memoryview(data).nbytes
-        if self._error and self._is_held():
+        if self._error and self._is_held() and not self._has_shut_down:
             self._check()
             return size  # the connection has been reset, but that news cannot get here
         is_broken = not self._can_send or (peer is None and self.family == AF_UNIX)
@@ -512,7 +561,9 @@ class MemorySocket(SimulatedSocket):
                 self._reset()
         # The peer has closed its socket. As on Linux, this send succeeds, but it resets the
         # connection. That needs the bytes to get there.
-        elif sent and not self._network.is_cut(self.actor, self._peer_actor()):
+        elif sent and self._network.is_cut(self.actor, self._peer_actor()):
+            self._expect_reset()
+        elif sent:
             self._reset()
         return len(sent)
 
@@ -532,13 +583,13 @@ class MemorySocket(SimulatedSocket):
         if size:
             self._block_thread("recv", EVENT_READ)
         if size and not self._readable():
-            if self._can_receive or self._is_late():
+            if not self._is_at_end():
                 raise self._would_block("recv")
             # Raise any pending error except EPIPE. Only `send` reports EPIPE, while `recv` just
             # sees the end of the stream.
             if self._error != errno.EPIPE:
                 self._check(self.getsockopt(SOL_SOCKET, socket.SO_ERROR))
-            self.getpeername()
+            self._check(0 if self._is_connected() else errno.ENOTCONN)
             return b""
         data = bytes(self._unread[: min(size, self._readable())])
         if not flags:
