@@ -91,8 +91,11 @@ class Link:
             end.run(f"nft add table ip {name}")
             end.run(f"nft add chain ip {name} incoming {{ type filter hook input priority 0; }}")
 
-    def cut(self, direction: Direction) -> None:
+    def cut(self, direction: Direction, *, sparing: str = "") -> None:
+        """Drop the packets, except for those that match *sparing*, an expression of nftables."""
         for way in direction:
+            if sparing:
+                self._receivers[way].run(f"nft add rule ip {self._name} incoming {sparing} accept")
             rule = f"iifname {self._name} drop"
             self._receivers[way].run(f"nft add rule ip {self._name} incoming {rule}")
 
