@@ -33,6 +33,7 @@ from effactor import (
 from effactor.errors import ActorStopped
 from effactor.interpreters import Simulation, explore, simulate
 from effactor.streams import stream_of
+from effactor_interpreters.runtime.handling.daemon_threads import DaemonThreads
 from effactor_interpreters.runtime.handling.dispatchers import dispatchers_of
 from effactor_interpreters.runtime.state.parts import Part
 from effactor_interpreters.runtime.state.step_hooks import StepHooks
@@ -304,7 +305,8 @@ def test_a_system_that_has_shut_down_is_freed_with_all_its_threads() -> None:
 def test_a_shared_pool_grows_only_to_its_size_and_only_when_it_must() -> None:
     system = ActorSystem(dispatchers={"io": 2})
     refs = [system.block_on(system.spawn(Counter, dispatcher="io")) for _ in range(6)]
-    assert len({thread_of(system, ref) for ref in refs}) == 1
+    if sys.version_info[:2] != (3, 12):  # there the threads start in advance, for the exit
+        assert len({thread_of(system, ref) for ref in refs}) == 1
     both_run = threading.Barrier(2)
 
     def meet(_actor: Counter) -> int:
@@ -325,6 +327,18 @@ def test_a_thread_that_cannot_be_started_fails_the_spawn(blocking: ActorSystem) 
     ):
         blocking.block_on(blocking.spawn(Counter, "tea"))
     assert blocking.actors() == {}
+
+
+def test_a_pool_that_cannot_grow_says_so_once(caplog: pytest.LogCaptureFixture) -> None:
+    threads = DaemonThreads(3, "tea")
+    go = threading.Event()
+    calls = [threads.submit(go.wait, TIMEOUT)]
+    with mock.patch.object(threading.Thread, "start", side_effect=RuntimeError("no more")):
+        calls += [threads.submit(go.wait, TIMEOUT) for _ in range(2)]
+    go.set()
+    assert [call.result(TIMEOUT) for call in calls] == [True] * 3
+    assert caplog.text.count("tea cannot start another thread (no more)") == 1
+    threads.shutdown()
 
 
 def test_no_pool_has_another_size_in_the_simulator() -> None:

@@ -106,6 +106,14 @@ def test_so_they_are_in_each_kind_of_thread_and_with_what_they_send() -> None:
     assert ended.log == ""
 
 
+def test_actors_that_share_a_pool_can_wait_for_each_other_at_exit() -> None:
+    ended = run("""
+        last, first = start(dispatcher="smtp"), start(dispatcher="smtp")
+        first.tell_threadsafe(lambda _: last.ask_threadsafe("asked").result())
+    """)
+    assert ended == (0, ["asked", "closed", "closed"], "")
+
+
 def test_a_persistent_actor_stores_what_it_handles_at_exit(tmp_path: Path) -> None:
     main = """
         class Counter(Actor, persistent="counter", dispatcher="thread"):

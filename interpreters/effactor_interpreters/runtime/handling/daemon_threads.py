@@ -11,21 +11,31 @@ belongs to one thread, such as a `sqlite3` connection, would break at a random m
 
 from __future__ import annotations
 
+import sys
 import weakref
 from concurrent.futures import Executor, Future
 from contextvars import Context
 from functools import partial
 from queue import SimpleQueue
 from threading import Thread
-from typing import TYPE_CHECKING, Any, NamedTuple, ParamSpec, TypeVar, final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, ParamSpec, TypeVar, final
 
 from typing_extensions import override
+
+from effactor._internal.shown_errors import get_logger
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
 A = TypeVar("A")
 P = ParamSpec("P")
+
+_LOG: Final = get_logger("effactor.actor")
+
+_THREADS_FOR_EXIT: Final = 8 if sys.version_info[:2] == (3, 12) else 0
+"""How many threads a pool starts in advance, because Python 3.12 starts none during the exit:
+https://github.com/python/cpython/issues/113964
+"""
 
 
 class _Job(NamedTuple):
@@ -40,7 +50,8 @@ class DaemonThreads(Executor):
     def __init__(self, size: int, name: str) -> None:
         self._size = size
         self._name = name
-        self._started = 0
+        self._threads: list[Thread] = []
+        self._has_warned = False
         self._jobs: SimpleQueue[_Job | None] = SimpleQueue()  # None ends the threads
         self._unfinished: set[Future[Any]] = set()
         # The threads do not refer to this object. So they also end if its system is abandoned.
@@ -55,23 +66,35 @@ class DaemonThreads(Executor):
         """
         # Use an empty context. Since Python 3.14, the thread could inherit the caller's variables.
         work = partial(Context().run, _work, self._jobs, self._unfinished)
-        Thread(target=work, name=self._name, daemon=True).start()
-        self._started += 1
+        thread = Thread(target=work, name=self._name, daemon=True)
+        thread.start()
+        self._threads.append(thread)
+
+    def prepare_for_exit(self) -> None:
+        """Start threads now if this version of Python cannot start them while the process exits."""
+        while len(self._threads) < min(self._size, _THREADS_FOR_EXIT):
+            self.start_thread()
 
     @override
     def submit(self, fn: Callable[P, A], /, *args: P.args, **kwargs: P.kwargs) -> Future[A]:
-        are_all_busy = len(self._unfinished) >= self._started
-        if are_all_busy and self._started < self._size:
-            try:
-                self.start_thread()
-            except RuntimeError:
-                if not self._started:
-                    raise
-                # The job waits for one of the threads that we already have.
+        are_all_busy = len(self._unfinished) >= len(self._threads)
+        if are_all_busy and len(self._threads) < self._size:
+            self._grow()
         future: Future[A] = Future()
         self._unfinished.add(future)
         self._jobs.put(_Job(future, partial(fn, *args, **kwargs)))
         return future
+
+    def _grow(self) -> None:
+        try:
+            self.start_thread()
+        except RuntimeError as error:
+            if not self._threads:
+                raise
+            if not self._has_warned:
+                self._has_warned = True
+                text = "%s cannot start another thread (%s), so calls wait for the %d that it has"
+                _LOG.warning(text, self._name, error, len(self._threads))
 
     @override
     def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:

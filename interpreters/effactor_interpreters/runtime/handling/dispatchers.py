@@ -14,7 +14,6 @@ Invariants:
 from __future__ import annotations
 
 import itertools
-import sys
 from collections.abc import Mapping
 from concurrent.futures import Executor, ThreadPoolExecutor
 from functools import partial
@@ -46,11 +45,6 @@ PROCESS: Final = "process"
 
 FREE_THREAD: Final = "free_thread"
 """The key in `ActorSystem(dispatchers=...)` that configures the pool for `free_thread`."""
-
-_STARTS_THREADS_AT_EXIT: Final = sys.version_info[:2] != (3, 12)
-"""Whether the functions of `atexit` can start threads. We need this while we support Python 3.12:
-https://github.com/python/cpython/issues/113964
-"""
 
 
 class Dispatcher:
@@ -92,6 +86,7 @@ class Dispatcher:
             self._own_executor = threads
             if starts_one:
                 threads.start_thread()
+            threads.prepare_for_exit()
 
     def end(self) -> None:
         """Shut the executor down, unless the user supplied it."""
@@ -285,7 +280,7 @@ class Dispatchers(Part):
     def use_daemon_threads(self) -> None:
         """Prepare the shared pools for a shutdown that runs while the process exits."""
         for dispatcher in (*self._thread_pools.values(), self.for_free_thread):
-            dispatcher.use_daemon_threads(starts_one=not _STARTS_THREADS_AT_EXIT)
+            dispatcher.use_daemon_threads(starts_one=False)
 
     @override
     def on_closed(self) -> None:
