@@ -114,6 +114,19 @@ def test_actors_that_share_a_pool_can_wait_for_each_other_at_exit() -> None:
     assert ended == (0, ["asked", "closed", "closed"], "")
 
 
+def test_a_large_message_reaches_a_host_at_exit_and_so_does_its_reply() -> None:
+    ended = run("""
+        class Echo(Actor):
+            def on_receive(self, message):
+                return message
+
+        echo = system.block_on(system.spawn(Echo, dispatcher="process"))
+        large = bytes(30_000_000)
+        start().tell_threadsafe(lambda _: say(echo.ask_threadsafe(large).result() == large))
+    """)
+    assert ended == (0, ["True", "closed"], "")
+
+
 def test_a_persistent_actor_stores_what_it_handles_at_exit(tmp_path: Path) -> None:
     main = """
         class Counter(Actor, persistent="counter", dispatcher="thread"):

@@ -1,8 +1,8 @@
 """`SocketPipe`: the pipe between a parent process and a child process that hosts actors.
 
 It uses two sockets. The event loop sends and receives pickles on the first. Threads send and
-receive large buffers on the second, in the same order. The threads are only started when the first
-large buffer needs them.
+receive large buffers on the second, in the same order. They are `DaemonThreads`, because a system
+that `block_on` has started still uses its hosts while the process exits.
 """
 
 from __future__ import annotations
@@ -10,10 +10,10 @@ from __future__ import annotations
 import asyncio
 import socket
 import struct
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from typing import Final, NamedTuple, final
 
+from effactor_interpreters.runtime.handling.daemon_threads import DaemonThreads
 from effactor_interpreters.runtime.state.hosts import Buffer, LinkPacket
 from effactor_interpreters.runtime.state.packets import PIECE_SIZE, ArrivingBuffer, view_of
 
@@ -58,8 +58,10 @@ class SocketPipe:
         self._sockets = sockets
         self._reader = reader
         self._writer = writer
-        self._sending_thread = ThreadPoolExecutor(1, "effactor-send")
-        self._receiving_thread = ThreadPoolExecutor(1, "effactor-receive")
+        self._sending_thread = DaemonThreads(1, "effactor-send")
+        self._sending_thread.prepare_for_exit()
+        self._receiving_thread = DaemonThreads(1, "effactor-receive")
+        self._receiving_thread.prepare_for_exit()
         self._is_closed = False
 
     @classmethod

@@ -98,11 +98,14 @@ class DaemonThreads(Executor):
 
     @override
     def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:
-        """End the threads after their jobs. This never waits, whatever *wait* says."""
+        """End the threads after their jobs."""
         if cancel_futures:
             for future in self._unfinished.copy():
                 future.cancel()
         self._end_threads()
+        if wait:
+            for thread in self._threads:
+                thread.join()
 
 
 def _work(jobs: SimpleQueue[_Job | None], unfinished: set[Future[Any]]) -> None:
