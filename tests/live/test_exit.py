@@ -127,8 +127,11 @@ def test_a_large_message_reaches_a_host_at_exit_and_so_does_its_reply() -> None:
     assert ended == (0, ["True", "closed"], "")
 
 
-def test_a_persistent_actor_stores_what_it_handles_at_exit(tmp_path: Path) -> None:
-    main = """
+@pytest.mark.parametrize("can_start_threads", [True, False])
+def test_a_persistent_actor_stores_what_it_handles_at_exit(
+    tmp_path: Path, can_start_threads: bool
+) -> None:
+    main = f"""
         class Counter(Actor, persistent="counter", dispatcher="thread"):
             total = 0
             def on_receive(self, message):
@@ -141,6 +144,12 @@ def test_a_persistent_actor_stores_what_it_handles_at_exit(tmp_path: Path) -> No
                 self.total = total
 
         system.block_on(system.spawn(Counter, "counter")).tell_threadsafe("count")
+
+        def refuse(thread):
+            raise RuntimeError("as Python 3.12 does")
+
+        if not {can_start_threads}:
+            threading.Thread.start = refuse
     """
     store = str(tmp_path / "store.db")
     assert [run(main, STORE=store) for _ in range(2)] == [(0, ["1"], ""), (0, ["2"], "")]
