@@ -202,6 +202,11 @@ def test_what_cannot_be_awaited_is_refused(work: Any, advice: str) -> None:
     assert system_of(system).loop is None
 
 
+def test_a_future_of_another_event_loop_is_refused(blocking: ActorSystem) -> None:
+    with asyncio.Runner() as runner, pytest.raises(RuntimeError, match=r"asyncio\.gather inside"):
+        blocking.block_on(runner.get_loop().create_future())
+
+
 def test_it_is_refused_on_any_event_loop(blocking: ActorSystem) -> None:
     async def main() -> None:
         blocking.block_on(blocking.spawn(Counter))

@@ -22,6 +22,7 @@ from __future__ import annotations
 
 import atexit
 import threading
+from asyncio import isfuture
 from concurrent.futures import Future
 from functools import partial
 from inspect import CORO_CREATED, getcoroutinestate, isawaitable, iscoroutine
@@ -67,6 +68,7 @@ def block_on(
         shut_down: Shuts the system down gracefully.
     """
     _check_awaitable(work)
+    _check_loop_of(work, system)
     try:
         _check_process(system)
         run_in_test = system.world.runner_of_test()
@@ -108,6 +110,16 @@ def _check_awaitable(work: object) -> None:
     else:
         way_out = "pass what you would await, as in system.block_on(ref.ask(message))"
     raise TypeError(f"block_on: work must be awaitable, got {quoted(work)}; {way_out}")
+
+
+def _check_loop_of(work: object, system: System) -> None:
+    """Refuse a future that was made for another event loop, as `asyncio.gather` does in `main`."""
+    if isfuture(work) and not work.done() and work.get_loop() is not system.loop:
+        raise RuntimeError(
+            "block_on: this future belongs to another event loop than the actor system "
+            f"{system.name!r}; call functions such as asyncio.gather inside of an `async def` "
+            "function, and pass its coroutine"
+        )
 
 
 def _check_process(system: System) -> None:
