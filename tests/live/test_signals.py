@@ -102,7 +102,7 @@ def test_a_signal_ends_all_systems_that_serve() -> None:
 def test_where_no_signal_comes_it_says_what_to_do() -> None:
     async def elsewhere() -> None:
         async with ActorSystem() as system:
-            with pytest.raises(RuntimeError, match="only the main thread receives signals"):
+            with pytest.raises(RuntimeError, match=r"only the main thread receives .*block_on"):
                 await system.serve()
 
     thread = threading.Thread(target=lambda: asyncio.run(elsewhere()))

@@ -37,7 +37,8 @@ def listen_to_signals(system: System, callback: Callable[[str], object]) -> Gene
     if threading.current_thread() is not threading.main_thread():
         raise RuntimeError(
             "serve: only the main thread receives signals, but this event loop runs in another "
-            "thread; wait for the signal in the main thread, and await system.shutdown() here"
+            "thread; wait for the signal in the main thread, and then call "
+            "system.block_on(system.shutdown()) there"
         )
 
     def listener(number: int, frame: FrameType | None) -> None:
