@@ -10,6 +10,7 @@ import sys
 import threading
 import weakref
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any, NoReturn
 from unittest import mock
@@ -420,3 +421,42 @@ def test_a_thread_that_has_outlasted_the_shutdown_cannot_act_for_its_actor(
     go.set()
     assert "has stopped without waiting for this thread" in str(late.result(TIMEOUT))
     assert "the thread dies without its finally blocks" in caplog.text
+
+
+def test_a_thread_that_still_waits_when_the_shutdown_abandons_it_is_woken(
+    blocking: ActorSystem,
+) -> None:
+    is_waiting = threading.Event()
+    late = concurrent.futures.Future[BaseException]()
+
+    async def wait_for_ever() -> None:
+        is_waiting.set()
+        await asyncio.Event().wait()
+
+    def ignore_cancellations(_actor: Counter) -> None:
+        while not late.done():
+            try:
+                with suppress(asyncio.CancelledError):
+                    blocking.block_on(wait_for_ever())
+            except ActorStopped as error:
+                late.set_result(error)
+
+    blocking.block_on(blocking.spawn(Counter)).tell_threadsafe(Counter.run(ignore_cancellations))
+    assert is_waiting.wait(TIMEOUT)
+    blocking.block_on(blocking.shutdown(timeout=0))
+    assert "has stopped without waiting for this thread" in str(late.result(TIMEOUT))
+
+
+def test_all_threads_of_a_shared_pool_end_with_the_system() -> None:
+    system = ActorSystem(dispatchers={"io": 3})
+    all_run = threading.Barrier(3)
+
+    def meet(_actor: Counter) -> threading.Thread:
+        all_run.wait(TIMEOUT)
+        return threading.current_thread()
+
+    refs = [system.block_on(system.spawn(Counter, dispatcher="io")) for _ in range(3)]
+    replies = [ref.ask_threadsafe(Counter.run(meet)) for ref in refs]
+    threads = [reply.result(TIMEOUT) for reply in replies]
+    system.block_on(system.shutdown())
+    block_until(lambda: not any(thread.is_alive() for thread in threads), "the threads have ended")

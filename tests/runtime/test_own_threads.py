@@ -409,6 +409,13 @@ async def test_a_thread_spawns_a_child_of_its_actor(system: ActorSystem) -> None
     assert child.path == "/parent/child"
 
 
+async def test_a_thread_waits_for_another_system(system: ActorSystem) -> None:
+    async with ActorSystem("other") as other:
+        far = await other.spawn(Keeper)
+        ref = await system.spawn(Blocking)
+        assert await ref.ask(Do(lambda _: other.block_on(far.ask(Do(lambda _: "tea"))))) == "tea"
+
+
 async def test_a_handler_on_the_loop_cannot_block(system: ActorSystem) -> None:
     ref = await system.spawn(Keeper)
     with pytest.raises(RuntimeError, match=r'would freeze it; write await .* dispatcher="thread"'):
@@ -503,6 +510,29 @@ async def test_a_stop_ends_the_wait_of_a_thread(system: ActorSystem, wait: str) 
     await ref.join()
     await other.stop("now")
     assert ends == [asyncio.CancelledError]
+
+
+async def test_a_cancelled_wait_for_a_reply_cancels_the_ask(system: ActorSystem) -> None:
+    asked = asyncio.Event()
+    futures: list[Any] = []
+
+    async def never(_actor: Keeper) -> None:
+        asked.set()
+        await asyncio.Event().wait()
+
+    def wait_for_ever(_actor: Keeper) -> None:
+        futures.append(other.ask_threadsafe(Await(never)))
+        futures[0].result()
+
+    other = await system.spawn(Keeper)
+    ref = await system.spawn(Blocking)
+    await ref.tell(Do(wait_for_ever))
+    await asked.wait()
+    await ref.stop("now")
+    await ref.join()
+    was_cancelled = futures[0].cancelled()
+    await other.stop("now")
+    assert was_cancelled
 
 
 async def test_a_cancellation_reaches_the_next_wait_once_and_no_other_call(
