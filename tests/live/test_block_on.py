@@ -169,6 +169,35 @@ def test_the_very_exception_is_raised_and_the_loop_goes_on(
     assert blocking.block_on(blocking.run_free(pure(1))) == 1
 
 
+def test_ctrl_c_cancels_the_work_also_while_it_is_being_handed_to_the_loop(
+    blocking: ActorSystem,
+) -> None:
+    has_begun = threading.Event()
+    has_ended = threading.Event()
+    hand_over = asyncio.run_coroutine_threadsafe
+
+    async def wait_for_ever() -> None:
+        has_begun.set()
+        try:
+            await asyncio.Event().wait()
+        except asyncio.CancelledError:
+            has_ended.set()
+            raise
+
+    def interrupted(*arguments: Any) -> NoReturn:
+        hand_over(*arguments)
+        has_begun.wait(TIMEOUT)
+        raise KeyboardInterrupt
+
+    blocking.block_on(asyncio.sleep(0))
+    with (
+        mock.patch.object(asyncio, "run_coroutine_threadsafe", interrupted),
+        pytest.raises(KeyboardInterrupt),
+    ):
+        blocking.block_on(wait_for_ever())
+    assert has_ended.wait(TIMEOUT)
+
+
 def test_a_server_that_cannot_be_reached_fails_the_first_call() -> None:
     class Unreachable(Part):
         @override

@@ -161,17 +161,44 @@ def call_on_loop(
 ) -> A:
     """Await a function on the *loop* of another thread, and return its result."""
     caller = caller or CallerThread()
-    future = asyncio.run_coroutine_threadsafe(_outcome_of(function), loop)
+    call = _CancellableCall()
     try:
+        future = asyncio.run_coroutine_threadsafe(call.run(function), loop)
         caller.work_until(future, loop)
     except BaseException:
         if not loop.is_closed():
-            future.cancel()
+            loop.call_soon_threadsafe(call.cancel)
         raise
     outcome = future.result()
     if isinstance(outcome, Died):
         raise outcome.defect
     return outcome.value
+
+
+@final
+class _CancellableCall:
+    """A call on an event loop that its caller can cancel without having its future.
+
+    Ctrl-C may arrive when `run_coroutine_threadsafe` has started the call, but has not returned.
+    """
+
+    def __init__(self) -> None:
+        self._task: asyncio.Task[Any] | None = None
+        self._is_cancelled = False
+
+    async def run(self, function: Callable[[], Awaitable[A]]) -> Succeeded[A] | Died:
+        if self._is_cancelled:
+            raise asyncio.CancelledError
+        self._task = asyncio.current_task()
+        try:
+            return await _outcome_of(function)
+        finally:
+            self._task = None  # the traceback of an error refers to us, and the task to the error
+
+    def cancel(self) -> None:
+        self._is_cancelled = True
+        if self._task is not None:
+            self._task.cancel()
 
 
 async def _outcome_of(function: Callable[[], Awaitable[A]]) -> Succeeded[A] | Died:
