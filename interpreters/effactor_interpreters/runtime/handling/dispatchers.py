@@ -2,7 +2,8 @@
 
 With `dispatcher="thread"`, an actor has a thread of its own from its spawn to its stop. So actors
 that block for each other's replies can never use up a pool, and what a hook opens can be used by
-each handler. Named dispatchers share their threads, and so do handlers that overlap.
+each handler. Only if a handler outlasts the shutdown's timeout does `on_stopped` get another
+thread. Named dispatchers share their threads, and so do handlers that overlap.
 
 Invariants:
 
@@ -55,6 +56,7 @@ class Dispatcher:
         self.name: str = name  # the name to pass to `spawn(dispatcher=...)`
         self._pool = pool
         self._own_executor: Executor | None = None
+        self._has_abandoned_call = False
 
     @property
     def size(self) -> int | None:
@@ -107,10 +109,20 @@ class Dispatcher:
 
     async def run_hook(self, cell: Cell, hook: Callable[[], object]) -> object:
         """Run a hook in a thread, and return what it returns."""
+        if self._has_abandoned_call:
+            self._replace_thread()
         turn = ThreadTurn(cell, None)
         result = await self._run(turn, hook)
         turn.keep_variables()  # as after a hook on the event loop
         return result
+
+    def _replace_thread(self) -> None:
+        """Give `on_stopped` a new thread, because a handler hangs in the actor's own thread."""
+        self._has_abandoned_call = False
+        had_daemon_thread = self.has_daemon_threads
+        self.end()
+        if had_daemon_thread:
+            self.use_daemon_threads(starts_one=True)
 
     async def _run(self, turn: ThreadTurn, function: Callable[[], object]) -> object:
         cell = turn.cell
@@ -122,6 +134,7 @@ class Dispatcher:
         finally:
             cell.extras.thread_turn = None
             if not future.done() and not future.cancel():
+                self._has_abandoned_call = True
                 self._log_abandoned(turn)
             turn.end()
         return future.result()
