@@ -53,7 +53,7 @@ class Counter(Actor[Any], dispatcher="thread"):
         return self.total
 
     @actormethod
-    def run(self, function: Any) -> Any:
+    def run(self, function: Callable[[Any], Any]) -> Any:
         return function(self)
 
 

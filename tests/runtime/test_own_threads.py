@@ -202,7 +202,9 @@ async def test_an_async_hook_stays_on_the_loop(system: ActorSystem) -> None:
 
 async def test_the_error_of_a_hook_in_the_thread_fails_the_spawn(system: ActorSystem) -> None:
     class Broken(Blocking):
-        on_started = fail
+        @override
+        def on_started(self) -> None:
+            fail(self)
 
     with pytest.raises(KeyError, match="boom"):
         await system.spawn(Broken)
@@ -236,7 +238,7 @@ async def test_an_agent_executes_in_its_own_thread(system: ActorSystem) -> None:
             self.thread = threading.get_ident()
 
         @override
-        def execute(self, input: str) -> bool:
+        def execute(self, input: str) -> Any:
             other = self.context.system.block_on(self.context.spawn(Keeper))
             sender = other.ask_threadsafe("who").result()
             return bool(self.thread == threading.get_ident() and sender == self.context.self_ref)

@@ -18,7 +18,7 @@ import itertools
 from collections.abc import Mapping
 from concurrent.futures import Executor, ThreadPoolExecutor
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, final
 
 from typing_extensions import override
 
@@ -49,14 +49,13 @@ FREE_THREAD: Final = "free_thread"
 
 
 class Dispatcher:
-    """The threads for the handlers of one or more actors, or for `free_thread`."""
+    """A pool of threads for the handlers of some actors, or for `free_thread`."""
 
     def __init__(self, name: str, pool: int | Executor) -> None:
         """*pool* is the user's executor, or a maximum number of threads."""
         self.name: str = name  # the name to pass to `spawn(dispatcher=...)`
         self._pool = pool
         self._own_executor: Executor | None = None
-        self._has_abandoned_call = False
 
     @property
     def size(self) -> int | None:
@@ -76,19 +75,12 @@ class Dispatcher:
             self._own_executor = ThreadPoolExecutor(self._pool, f"effactor-{self.name}")
         return self._own_executor
 
-    def use_daemon_threads(self, *, starts_one: bool, suffix: str = "") -> None:
-        """Run all calls in `DaemonThreads`, unless the user has supplied the executor.
-
-        Args:
-            starts_one: Whether to start a thread now, and not only for the first call.
-            suffix: The end of the threads' name.
-        """
+    def use_daemon_threads(self) -> None:
+        """Run all calls in `DaemonThreads`, unless the user has supplied the executor."""
         if isinstance(self._pool, int):
-            threads = DaemonThreads(self._pool, f"effactor-{self.name}{suffix}")
-            self._own_executor = threads
-            if starts_one:
-                threads.start_thread()
+            threads = DaemonThreads(self._pool, f"effactor-{self.name}")
             threads.prepare_for_exit()
+            self._own_executor = threads
 
     def end(self) -> None:
         """Shut the executor down, unless the user supplied it."""
@@ -107,23 +99,6 @@ class Dispatcher:
         except NoGuardHolds:
             raise envelope.unhandled(cell) from None
 
-    async def run_hook(self, cell: Cell, hook: Callable[[], object]) -> object:
-        """Run a hook in a thread, and return what it returns."""
-        if self._has_abandoned_call:
-            self._replace_thread()
-        turn = ThreadTurn(cell, None)
-        result = await self._run(turn, hook)
-        turn.keep_variables()  # as after a hook on the event loop
-        return result
-
-    def _replace_thread(self) -> None:
-        """Give `on_stopped` a new thread, because a handler hangs in the actor's own thread."""
-        self._has_abandoned_call = False
-        had_daemon_thread = self.has_daemon_threads
-        self.end()
-        if had_daemon_thread:
-            self.use_daemon_threads(starts_one=True)
-
     async def _run(self, turn: ThreadTurn, function: Callable[[], object]) -> object:
         cell = turn.cell
         future = self.executor().submit(turn.run, function)
@@ -134,12 +109,12 @@ class Dispatcher:
         finally:
             cell.extras.thread_turn = None
             if not future.done() and not future.cancel():
-                self._has_abandoned_call = True
-                self._log_abandoned(turn)
+                self._on_abandoned(turn)
             turn.end()
         return future.result()
 
-    def _log_abandoned(self, turn: ThreadTurn) -> None:
+    def _on_abandoned(self, turn: ThreadTurn) -> None:
+        """Log that we no longer wait for a handler or hook that is still running."""
         system = turn.cell.system
         # A simulation ends its threads itself, after a crash and at the end of the run. So there we
         # log only if the shutdown has timed out.
@@ -153,6 +128,52 @@ class Dispatcher:
             text += "; if the process exits first, the thread dies without its finally blocks"
         what = "hook" if turn.envelope is None else "handler"
         system.log.error(text, what, turn.cell.full_path, self.name)
+
+
+@final
+class OwnThread(Dispatcher):
+    """The thread of one actor, which runs its `def` handlers and hooks."""
+
+    def __init__(self, cell: Cell) -> None:
+        """Start the thread.
+
+        Raises:
+            RuntimeError: If it cannot be started.
+        """
+        super().__init__(THREAD, 1)
+        self._is_stuck = False
+        self._start(cell)
+
+    def _start(self, cell: Cell) -> None:
+        if cell.system.world.is_simulated:
+            return  # we use a `ThreadPoolExecutor`, which the simulator takes over
+        thread = DaemonThreads(1, f"effactor-{THREAD}{cell.ref.path}")
+        try:
+            thread.start_thread()
+        except RuntimeError as error:
+            raise RuntimeError(
+                f'{cell.full_path} has dispatcher="thread", but its thread cannot be started '
+                f"({error}); to let all such actors share a bounded number of threads, write "
+                'ActorSystem(dispatchers={"thread": 8})'
+            ) from error
+        self._own_executor = thread
+
+    async def run_hook(self, cell: Cell, hook: Callable[[], object]) -> object:
+        """Run a hook in the thread, and return what it returns."""
+        if self._is_stuck:
+            # This is `on_stopped`, which would wait for ever behind the handler.
+            self._is_stuck = False
+            self.end()
+            self._start(cell)
+        turn = ThreadTurn(cell, None)
+        result = await self._run(turn, hook)
+        turn.keep_variables()  # as after a hook on the event loop
+        return result
+
+    @override
+    def _on_abandoned(self, turn: ThreadTurn) -> None:
+        self._is_stuck = True
+        super()._on_abandoned(turn)
 
 
 def dispatchers_of(system: System) -> Dispatchers:
@@ -275,25 +296,13 @@ class Dispatchers(Part):
             RuntimeError: If the thread cannot be started.
         """
         is_replaced = THREAD in self.hosts or self._thread_pools[THREAD] is not self._default_pool
-        if name != THREAD or is_replaced:
-            return
-        thread = Dispatcher(THREAD, 1)
-        # The simulator takes over each `ThreadPoolExecutor`, and keeps its one thread too.
-        if not cell.system.world.is_simulated:
-            try:
-                thread.use_daemon_threads(starts_one=True, suffix=cell.ref.path)
-            except RuntimeError as error:
-                raise RuntimeError(
-                    f'spawn: {cell.full_path} has dispatcher="thread", but its thread cannot be '
-                    f"started ({error}); to let all such actors share a bounded number of threads, "
-                    'write ActorSystem(dispatchers={"thread": 8})'
-                ) from error
-        cell.extras.own_thread = thread
+        if name == THREAD and not is_replaced:
+            cell.extras.own_thread = OwnThread(cell)
 
     def use_daemon_threads(self) -> None:
         """Prepare the shared pools for a shutdown that runs while the process exits."""
         for dispatcher in (*self._thread_pools.values(), self.for_free_thread):
-            dispatcher.use_daemon_threads(starts_one=False)
+            dispatcher.use_daemon_threads()
 
     @override
     def on_closed(self) -> None:

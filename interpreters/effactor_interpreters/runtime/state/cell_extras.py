@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
     from effactor.actors._ref import ActorRef
     from effactor_interpreters.runtime.state.cell import Cell
-    from effactor_interpreters.runtime.state.configuration import Configuration, ThreadRunner
+    from effactor_interpreters.runtime.state.configuration import ActorThread, Configuration
     from effactor_interpreters.runtime.state.envelope import MessageEnvelope
     from effactor_interpreters.runtime.state.replies import Reply, Wait
     from effactor_interpreters.runtime.state.restart_limit import Restarts
@@ -38,7 +38,7 @@ class CellExtras:
     # Settings.
     configuration: Configuration | None = None  # non-default settings, such as middleware
     factory: Callable[[], object] | None = None  # creates instances; None means call the class
-    own_thread: ThreadRunner | None = None  # if set, runs the `def` handlers and hooks
+    own_thread: ActorThread | None = None  # if set, runs the `def` handlers and hooks
     ephemeral: bool = False  # true if the actor lives for only one ask; it is never restarted
     # True if this actor and all older actors already use message envelopes, as event listeners
     # require. When another listener is added, we need not visit these actors again.

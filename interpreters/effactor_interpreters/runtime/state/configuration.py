@@ -180,11 +180,15 @@ class ThreadRunner(Protocol):
     ) -> Any:
         """Run a handler in a thread, and return what it returns."""
 
+
+class ActorThread(ThreadRunner, Protocol):
+    """The thread of one actor, which also runs its hooks. See `OwnThread`."""
+
     async def run_hook(self, cell: Cell, hook: Callable[[], object]) -> object:
-        """Run a hook in a thread, and return what it returns."""
+        """Run a hook in the thread, and return what it returns."""
 
     def end(self) -> None:
-        """End the threads."""
+        """End the thread."""
 
 
 class StoredState(Protocol):
