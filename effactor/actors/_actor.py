@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Coroutine, Iterable, Mapping
+from functools import wraps
 from typing import (
     TYPE_CHECKING,
     Any,
@@ -43,6 +44,7 @@ if TYPE_CHECKING:
     from effactor.actors._task import Task, TaskResult
 
 M_contra = TypeVar("M_contra", contravariant=True, default=Any)
+_Start = TypeVar("_Start", bound=Callable[..., object])
 
 
 class ActorContext(Orchestration, Scheduling, Protocol):
@@ -192,6 +194,25 @@ class HasContext(Protocol):
     def context(self) -> ActorContext: ...
 
 
+def _refusing_call_on_class(start: _Start) -> _Start:
+    """Give advice for `YourActor.start(...)`, with which Pykka creates an actor.
+
+    The method cannot check that itself, because Python may already fail to bind the arguments.
+    """
+
+    @wraps(start)
+    def checked(*args: object, **kwargs: object) -> object:
+        if not args or not isinstance(args[0], Actor):
+            raise TypeError(
+                "start: this method belongs to an instance, and you have called it on the class; "
+                "write await system.spawn(lambda: YourActor(...)), or without an event loop, "
+                "system.block_on(system.spawn(lambda: YourActor(...)))"
+            )
+        return start(*args, **kwargs)
+
+    return cast("_Start", checked)
+
+
 class Actor(Generic[M_contra]):
     """Base class of actors.
 
@@ -313,6 +334,7 @@ class Actor(Generic[M_contra]):
 
     # ------------------------------------------------------------ methods for subclasses to call
 
+    @_refusing_call_on_class
     def start(
         self, name: str | None = None, **options: Unpack[SpawnOptions]
     ) -> Coroutine[Any, Any, ActorRef[M_contra]]:

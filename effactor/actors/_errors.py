@@ -138,7 +138,8 @@ class Unhandled(AskFailed):
             method = self._actor_method.rpartition(".")[2]
             hint += (
                 f" (a call such as self.{method}(...) runs the method and gives its result; to "
-                f"build the message, write {self._actor_method}(...))"
+                f"build the message, write {self._actor_method}(...); if you have called another "
+                "method on the class, put @actormethod above that method)"
             )
         name = name_of_message(type(self.message))
         if self._has_namesake:

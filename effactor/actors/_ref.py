@@ -465,11 +465,18 @@ def _advice_on_method(actor: object, name: str) -> str:
     """Say how to send *name* as a message, unless we know that *actor* has no such method."""
     known = message_classes(type(actor), name)
     if known:
-        return f"; send it as a message: await ref.ask({name_of_message(known[0])}(...))"
+        return f"; send it as a message: {_how_to_ask(name_of_message(known[0]))}"
+    if name == "proxy":
+        return f"; a ref has no proxy, so write {_how_to_ask('YourActor.method')}"
     # The ref of a pool, of a virtual actor or of a remote one does not know the user's class.
     if actor is None or is_effactor_module(type(actor).__module__):
-        return f"; if it is an @actormethod, write await ref.ask(YourActor.{name}(...))"
+        return f"; if it is an @actormethod, write {_how_to_ask(f'YourActor.{name}')}"
     return ""
+
+
+def _how_to_ask(method: str) -> str:
+    ask = f"ref.ask({method}(...))"
+    return f"await {ask}, or without an event loop, system.block_on({ask})"
 
 
 def _is_local(path: str) -> bool:

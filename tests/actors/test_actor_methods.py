@@ -458,6 +458,12 @@ async def test_a_ref_says_how_to_send_a_method() -> None:
             till.aks(5)
 
 
+async def test_unhandled_names_a_forgotten_decorator(system: ActorSystem) -> None:
+    till: ActorRef[Any] = await system.spawn(Till)
+    with pytest.raises(Unhandled, match="put @actormethod above that method"):
+        await till.ask(1)
+
+
 async def test_unhandled_names_the_call_that_was_meant_as_a_message(system: ActorSystem) -> None:
     till: ActorRef[Any] = await system.spawn(Till)
     with pytest.raises(Unhandled, match=r"self\.pay\(\.\.\.\) runs the method.*write Till\.pay"):

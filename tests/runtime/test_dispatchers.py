@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, Never
 
 import pytest
 from common import Refused
+from typing_extensions import override
 from worlds import World, in_one_of_each, in_one_world
 
 from effactor import (
@@ -192,6 +193,22 @@ async def test_threads_of_one_actor_overlap_if_that_is_declared(system: ActorSys
 
     ref: ActorRef[Any] = await system.spawn(Wide, dispatcher="thread")
     assert await asyncio.gather(*[ref.ask(n) for n in range(20)]) == list(range(20))
+
+
+@in_one_world
+async def test_an_actor_without_handlers_is_told_to_mark_its_methods(system: ActorSystem) -> None:
+    class Unmarked(Actor[Any], dispatcher="thread"):
+        @override
+        def on_started(self) -> None: ...
+
+        def take(self) -> None: ...
+
+        def add(self) -> None: ...
+
+        def _count(self) -> None: ...
+
+    with pytest.raises(TypeError, match=r"Unmarked has no handler; put @actormethod .* add, take$"):
+        await system.spawn(Unmarked)
 
 
 @in_one_world

@@ -6,6 +6,7 @@ import math
 from asyncio import CancelledError
 from dataclasses import replace
 from functools import partial
+from inspect import signature
 from typing import TYPE_CHECKING, Any, cast
 
 from typing_extensions import TypeVar
@@ -58,10 +59,29 @@ async def spawn(
     # Validate the arguments, except in the common case of a plain class and no name.
     if name is not None or type(factory) is not type:
         check_spawn("spawn", factory, name)
-    cell = create(system, parent, factory, name, how, check=check)
+    try:
+        cell = create(system, parent, factory, name, how, check=check)
+    except TypeError as error:
+        if isinstance(factory, type) and _needs_arguments(factory):
+            kind = factory.__name__
+            error.add_note(
+                f"spawn calls {kind}() without arguments, and its own second argument is the "
+                f"actor's name; write spawn(lambda: {kind}(...)) or spawn(partial({kind}, ...))"
+            )
+        raise
     if cell.starting:
         await start_cell(cell)
     return cell.ref
+
+
+def _needs_arguments(factory: Callable[..., object]) -> bool:
+    try:
+        signature(factory).bind()
+    except TypeError:
+        return True
+    except ValueError:
+        pass  # a built-in class may have no signature
+    return False
 
 
 async def start_cell(cell: Cell) -> None:

@@ -118,6 +118,10 @@ class _FutureForThread(Future[Any]):
             raise
 
 
+# Python's errors and `repr` show this name, and users know the object as a `Future`.
+_FutureForThread.__name__ = "Future"
+
+
 @final
 class _WaitForFuture(Wait):
     """An actor's wait for an ask that is answered through the future *reply*."""

@@ -18,6 +18,7 @@ import itertools
 from collections.abc import Mapping
 from concurrent.futures import Executor, ThreadPoolExecutor
 from functools import partial
+from inspect import getmembers_static, isfunction
 from typing import TYPE_CHECKING, Any, Final, final
 
 from typing_extensions import override
@@ -25,6 +26,7 @@ from typing_extensions import override
 from effactor._internal import defaults
 from effactor._internal.arguments import count
 from effactor._internal.quoting import quoted
+from effactor.actors._actor import Actor
 from effactor.actors._behavior import NoGuardHolds
 from effactor.actors._pool import Pool, PoolFront
 from effactor.actors._spawn_options import DEFAULT, Props
@@ -176,6 +178,12 @@ class OwnThread(Dispatcher):
         super()._on_abandoned(turn)
 
 
+def _public_methods(cls: type[object]) -> list[str]:
+    """Return the names of the public methods that *cls* adds to `Actor`."""
+    names = (name for name, _ in getmembers_static(cls, isfunction))
+    return [name for name in names if not name.startswith("_") and not hasattr(Actor, name)]
+
+
 def dispatchers_of(system: System) -> Dispatchers:
     return system.parts.get(Dispatchers)
 
@@ -281,13 +289,20 @@ class Dispatchers(Part):
         behavior = cell.behavior
         has_def_catch_all = behavior.catch_all is not None and not behavior.catch_all_is_coroutine
         may_block = getattr(cell.actor, "__effactor_may_block__", False)  # agents set this flag
-        if not (behavior.plain or has_def_catch_all or may_block):
+        if behavior.plain or has_def_catch_all or may_block:
+            return dispatcher
+        if not behavior.handled and behavior.catch_all is None:
+            methods = _public_methods(type(cell.actor))
+            examples = f", such as {', '.join(methods)}" if methods else ""
             raise TypeError(
-                f"spawn: dispatcher={quoted(name)} runs `def` handlers in threads, but {kind} has "
-                "only `async def` handlers, which run on the event loop; write blocking handlers "
-                "as `def`, or leave out dispatcher"
+                f"spawn: {kind} has no handler; put @actormethod above each method that others "
+                f"may call{examples}"
             )
-        return dispatcher
+        raise TypeError(
+            f"spawn: dispatcher={quoted(name)} runs `def` handlers in threads, but {kind} has "
+            "only `async def` handlers, which run on the event loop; write blocking handlers "
+            "as `def`, or leave out dispatcher"
+        )
 
     def give_own_thread(self, name: str, cell: Cell) -> None:
         """Start a thread for an actor that handles one message at a time, if *name* calls for it.

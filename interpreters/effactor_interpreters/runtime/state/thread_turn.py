@@ -27,6 +27,7 @@ from functools import partial, wraps
 from threading import get_ident
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, ParamSpec, TypeVar, final
 
+from effactor._internal.quoting import text_of
 from effactor.actors._errors import ActorStopped
 from effactor_interpreters.fibers.context_variables import UNSET, Carried, using_values
 from effactor_interpreters.runtime.state.replies import Reply, settle
@@ -45,6 +46,18 @@ _CURRENT_TURN: Final[ContextVar[ThreadTurn | None]] = ContextVar(
     "effactor_thread_turn", default=None
 )
 """The turn for which the running code works. Only the context of its thread has it."""
+
+SQLITE_IN_WRONG_THREAD: Final = "objects created in a thread"
+"""Part of the message of `sqlite3` for a connection that another thread has opened.
+
+We must match the message until this error gets an exception class of its own. It comes from:
+https://github.com/python/cpython/blob/001ef4600f5ab2e1d7825ddbc0f253377c234d7e/Modules/_sqlite/connection.c
+"""
+
+OPEN_IN_ON_STARTED: Final = (
+    "This actor has a thread of its own, but its __init__ runs in another thread. Open the "
+    "connection in `def on_started`, which runs in the same thread as the handlers."
+)
 
 
 class _Request(NamedTuple):
@@ -89,6 +102,10 @@ class ThreadTurn:
         self.thread = get_ident()
         try:
             return self._variables.run(self._run_as_current, function)
+        except Exception as error:
+            if self.cell.extras.own_thread is not None:
+                _advise_on_connection(error)
+            raise
         finally:
             self.thread = None
             # A web framework cleans up, as after `free_thread`. Otherwise each idle actor would
@@ -199,6 +216,13 @@ class ThreadTurn:
     def _too_late(self) -> ActorStopped:
         reason = "has stopped without waiting for this thread, which can no longer act for it"
         return ActorStopped(self.cell.full_path, None, reason)
+
+
+def _advise_on_connection(error: Exception) -> None:
+    # The error may pass through several actors that ask each other.
+    has_advice = OPEN_IN_ON_STARTED in getattr(error, "__notes__", ())
+    if not has_advice and SQLITE_IN_WRONG_THREAD in text_of(error):
+        error.add_note(OPEN_IN_ON_STARTED)
 
 
 async def _perform(request: _Request) -> None:

@@ -17,6 +17,10 @@ from functools import partial
 from typing import TYPE_CHECKING, Final, Generic, TypeVar, cast
 
 from effactor._internal.quoting import text_of
+from effactor_interpreters.runtime.state.thread_turn import (
+    OPEN_IN_ON_STARTED,
+    SQLITE_IN_WRONG_THREAD,
+)
 from effactor_interpreters.simulation.sandbox.threads.calls import SimulatedPool
 
 if TYPE_CHECKING:
@@ -27,12 +31,12 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 _WRONG_THREAD: Final = re.compile(
-    "objects created in a thread|only works in main thread|no current event loop in thread"
+    f"{SQLITE_IN_WRONG_THREAD}|only works in main thread|no current event loop in thread"
 )
 """Matches the errors that `sqlite3`, `signal` and `asyncio` raise when used in the wrong thread.
 
-We must match the messages until these errors get exception classes of their own. They come from:
-https://github.com/python/cpython/blob/001ef4600f5ab2e1d7825ddbc0f253377c234d7e/Modules/_sqlite/connection.c
+We must match the messages until these errors get exception classes of their own. The last two come
+from:
 https://github.com/python/cpython/blob/00aac7d603d06563e1605d7a9b21fc8f580f068f/Modules/signalmodule.c
 https://github.com/python/cpython/blob/v3.11.17/Lib/asyncio/events.py
 """
@@ -42,6 +46,11 @@ _OWN_THREAD: Final = (
     "the test; or give the test the argument `sim`, which keeps it in the main thread; or make it "
     "`async def`."
 )
+
+
+def _may_be_about_test_thread(error: Exception) -> bool:
+    is_of_actor = OPEN_IN_ON_STARTED in getattr(error, "__notes__", ())
+    return not is_of_actor and _WRONG_THREAD.search(text_of(error)) is not None
 
 
 @dataclass(slots=True)
@@ -74,7 +83,7 @@ class PlainTestThread:
         self._world.stepper.run(partial(self._world.threads.begin_test, self._pool, job))
         if self._pool.calls:
             self._pump(lambda: not self._pool.calls)
-        if isinstance(outcome.error, Exception) and _WRONG_THREAD.search(text_of(outcome.error)):
+        if isinstance(outcome.error, Exception) and _may_be_about_test_thread(outcome.error):
             outcome.error.add_note(_OWN_THREAD)
         if outcome.error is not None:
             raise outcome.error
