@@ -6,11 +6,13 @@ import asyncio
 import concurrent.futures
 import gc
 import io
+import sqlite3
 import sys
 import threading
+import time
 import weakref
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
+from contextlib import closing, suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any, NoReturn
 from unittest import mock
@@ -23,6 +25,8 @@ from effactor import (
     Actor,
     ActorRef,
     ActorSystem,
+    Directive,
+    OneForOneStrategy,
     VirtualActorRegistry,
     actormethod,
     free_ask,
@@ -39,6 +43,7 @@ from effactor_interpreters.runtime.handling.dispatchers import dispatchers_of
 from effactor_interpreters.runtime.state.parts import Part
 from effactor_interpreters.runtime.state.step_hooks import StepHooks
 from effactor_interpreters.runtime.system.actor_system import system_of
+from effactor_interpreters.simulation.world.participants import Clients
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -489,3 +494,160 @@ def test_all_threads_of_a_shared_pool_end_with_the_system() -> None:
     threads = [reply.result(TIMEOUT) for reply in replies]
     system.block_on(system.shutdown())
     block_until(lambda: not any(thread.is_alive() for thread in threads), "the threads have ended")
+
+
+# ---------------------------------------------------------------- habits from Pykka
+
+
+def query_through_another_actor(system: ActorSystem, connection: sqlite3.Connection) -> None:
+    inner = system.block_on(system.spawn(Counter))
+    outer = system.block_on(system.spawn(Counter))
+    query = Counter.run(lambda _: connection.execute("SELECT 1"))
+    system.block_on(outer.ask(Counter.run(lambda _: system.block_on(inner.ask(query)))))
+
+
+def test_a_connection_of_another_thread_gets_one_note(blocking: ActorSystem) -> None:
+    connection = sqlite3.connect(":memory:")
+    with closing(connection), pytest.raises(sqlite3.ProgrammingError) as raised:
+        query_through_another_actor(blocking, connection)
+    assert "".join(raised.value.__notes__).count("`def on_started`") == 1
+
+
+def test_another_error_gets_no_such_note(blocking: ActorSystem) -> None:
+    counter = blocking.block_on(blocking.spawn(Counter))
+    with pytest.raises(ValueError, match="invalid literal") as raised:
+        blocking.block_on(counter.ask(Counter.add("tea")))
+    assert not hasattr(raised.value, "__notes__")
+
+
+def test_a_simulated_test_is_not_blamed_for_the_connection_of_an_actor() -> None:
+    connection = sqlite3.connect(":memory:")
+
+    def scenario(sim: Simulation) -> None:
+        sim._call_in_thread(lambda: query_through_another_actor(ActorSystem(), connection))
+
+    with closing(connection):
+        error = simulate(scenario).error
+    assert isinstance(error, sqlite3.ProgrammingError)
+    notes = "".join(error.__notes__)
+    assert "`def on_started`" in notes
+    assert "A plain `def` test" not in notes
+
+
+@pytest.mark.parametrize("arguments", [(), ("shop.db",), ("shop.db", 1, 2)])
+def test_start_on_the_class_says_what_to_write(arguments: tuple[Any, ...]) -> None:
+    with pytest.raises(TypeError, match=r"on the class.*block_on\(system\.spawn\(lambda"):
+        _ = Counter.start(*arguments)
+
+
+def test_an_instance_can_be_started_from_a_thread(blocking: ActorSystem) -> None:
+    counter = blocking.block_on(Counter().start())
+    assert blocking.block_on(counter.ask(Counter.add("2"))) == 2
+    blocking.block_on(counter.stop())
+    blocking.block_on(counter.join())
+
+
+@pytest.mark.parametrize("factory", [Counter, pool(Counter, 2)])
+def test_a_ref_tells_a_thread_how_to_ask(blocking: ActorSystem, factory: Any) -> None:
+    ref: Any = blocking.block_on(blocking.spawn(factory))
+    with pytest.raises(AttributeError, match=r"system\.block_on\(ref\.ask\(\w+\.add\("):
+        ref.add("1")
+    with pytest.raises(AttributeError, match=r"'proxy'; a ref has no proxy, so write"):
+        ref.proxy()
+
+
+def test_the_future_of_a_thread_has_its_public_name(blocking: ActorSystem) -> None:
+    counter = blocking.block_on(blocking.spawn(Counter))
+    future: Any = counter.ask_threadsafe(Counter.add("1"))
+    assert future.result(TIMEOUT) == 1
+    with pytest.raises(AttributeError, match="'Future' object has no attribute 'get'"):
+        future.get()
+
+
+def test_spawn_says_how_to_pass_arguments(blocking: ActorSystem) -> None:
+    class Needy(Actor[Any]):
+        def __init__(self, path: str) -> None: ...
+
+    class Broken(Actor[Any]):
+        def __init__(self) -> None:
+            raise TypeError("a fault of its own")
+
+    needy: Any = Needy
+    with pytest.raises(TypeError, match=r"the actor's name; write spawn\(lambda: Needy\("):
+        blocking.block_on(blocking.spawn(needy, "shop.db"))
+    with pytest.raises(TypeError) as raised:
+        blocking.block_on(blocking.spawn(Broken))
+    assert not hasattr(raised.value, "__notes__")
+
+
+# ---------------------------------------------------------------- simulated tests and their reports
+
+
+def report_of(function: Callable[[], object]) -> str:
+    async def scenario() -> None:
+        await asyncio.to_thread(function)
+
+    failure = explore(scenario, 40).failure
+    assert failure is not None
+    return failure.explain()
+
+
+@pytest.mark.search
+def test_a_race_of_messages_shows_the_calling_threads_and_no_handover() -> None:
+    def shop() -> None:
+        system = ActorSystem()
+        counter = system.block_on(system.spawn(Counter, "counter"))
+
+        def buy() -> None:
+            if system.block_on(counter.ask(Counter.add("0"))) == 0:
+                system.block_on(counter.ask(Counter.add("1")))
+
+        with ThreadPoolExecutor(2) as buyers:
+            buyers.submit(buy)
+            buyers.submit(buy)
+        assert system.block_on(counter.ask(Counter.add("0"))) == 1
+
+    report = report_of(shop)
+    assert "receives add('1') from buy#1 before add('0') from buy#2" in report
+    assert "waiting for effactor's event loop" not in report
+    assert "the thread of counter" not in report
+
+
+@pytest.mark.search
+def test_a_deadlock_shows_the_wait_of_block_on() -> None:
+    report = report_of(lambda: ActorSystem().block_on(asyncio.Event().wait()))
+    assert "waits for effactor's event loop at test_block_on.py" in report
+    assert "continued after waiting for effactor's event loop" in report
+
+
+def test_the_tasks_of_a_thread_adopt_its_earlier_name() -> None:
+    clients = Clients()
+    clients.name_thread("/thread#1", "worker-40")
+    clients.names["/task#1"] = clients.names["/thread#1"]
+    clients.adopt_thread_names({"/thread#1": "/worker-8#1"})
+    assert clients.name("/task#1") == "worker-8#1"
+
+
+@pytest.mark.explore(schedules=3)
+def test_a_strategy_allows_an_exception_after_a_tell_in_a_test_with_threads() -> None:
+    system = ActorSystem(strategy=OneForOneStrategy(decider={KeyError: Directive.RESTART}))
+    counter = system.block_on(system.spawn(Counter))
+    counter.tell_threadsafe(Counter.add("1"))
+    counter.tell_threadsafe(Counter.run(lambda _: {"tea": 1}["coffee"]))
+    with ThreadPoolExecutor(1) as callers:
+        total = callers.submit(lambda: system.block_on(counter.ask(Counter.add("2"))))
+    assert total.result() == 2
+
+
+@pytest.mark.parametrize("is_in_thread", [False, True])
+def test_a_periodic_timer_that_fires_only_on_time_is_out_of_reach(is_in_thread: bool) -> None:
+    async def scenario() -> None:
+        async with ActorSystem() as system:
+            counter = await system.spawn(Counter)
+            await counter.ask(Counter.run(lambda me: me.context.every(600, Counter.add("1"))))
+            await (asyncio.to_thread(time.sleep, 601) if is_in_thread else asyncio.sleep(601))
+            assert await counter.ask(Counter.add("0")) == 1
+
+    verdict = explore(scenario, 3)
+    assert verdict.ok
+    assert "periodic add timer of /Counter (600 s)" in verdict.out_of_reach

@@ -14,6 +14,7 @@ import asyncio
 import sys
 import threading
 import weakref
+from collections.abc import Callable
 from concurrent.futures import Executor, Future
 from contextvars import Context
 from functools import partial
@@ -27,7 +28,7 @@ from effactor.programs._exits import Died, Succeeded
 from effactor_interpreters.storage.forks import never_finalize, watch_forks
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
+    from collections.abc import Awaitable
 
 A = TypeVar("A")
 P = ParamSpec("P")
@@ -58,11 +59,16 @@ def is_on_a_loop() -> bool:
 
 
 @final
+class JobsOfCaller(SimpleQueue[Callable[[], None] | None]):
+    """The queue on which a `CallerThread` waits. By this class, the simulator knows that wait."""
+
+
+@final
 class CallerThread(Executor):
     """An executor that runs its jobs in the thread that is blocked in `LoopThread.call`."""
 
     def __init__(self) -> None:
-        self._jobs: SimpleQueue[Callable[[], None] | None] = SimpleQueue()
+        self._jobs = JobsOfCaller()
 
     @override
     def submit(self, fn: Callable[P, A], /, *args: P.args, **kwargs: P.kwargs) -> Future[A]:

@@ -22,7 +22,7 @@ from effactor_interpreters.simulation.events.events import (
     mention,
 )
 from effactor_interpreters.simulation.reports.facts import RacingStatement
-from effactor_interpreters.simulation.sandbox.threads.calls import TransportEvent
+from effactor_interpreters.simulation.sandbox.threads.calls import HandoverEvent, TransportEvent
 from effactor_interpreters.simulation.scenario.run import EndedRun, has_passed
 from effactor_interpreters.simulation.servers.requests import (
     DATABASES,
@@ -328,11 +328,17 @@ def noise_in(run: SimulatedRun[Any]) -> set[int]:
     return _empty_transactions([r for r in ordered if r.subject.role is RequestRole.STATEMENT])
 
 
+def handovers_in(run: SimulatedRun[Any]) -> frozenset[int]:
+    """Return the record numbers of the run's `HandoverEvent`s."""
+    trace = run.recorded.trace
+    return frozenset(record.step for record in trace if type(record.subject) is HandoverEvent)
+
+
 def is_noise(record: TraceRecord) -> bool:
     """Return whether an I/O record is only low-level traffic between a driver and its database."""
     if isinstance(record.subject, DatabaseRequest):
         return not record.subject.role.is_essential
-    if isinstance(record.subject, RequestOutcome):
+    if isinstance(record.subject, RequestOutcome | HandoverEvent):
         return False
     return (
         record.source in DATABASES

@@ -39,11 +39,12 @@ import time
 from contextlib import suppress
 from functools import partial
 from types import MethodType
-from typing import TYPE_CHECKING, Any, Final, TypeAlias
+from typing import TYPE_CHECKING, Any, Final, TypeAlias, cast
 from weakref import ref
 
 from effactor._internal.private_names import PYTHON, Defined, PrivateNames, Used
 from effactor_interpreters.fibers.user_code import is_user_file
+from effactor_interpreters.runtime.system.loop_thread import JobsOfCaller
 from effactor_interpreters.simulation.internals.patches import Patches
 from effactor_interpreters.simulation.sandbox.threads.calls import ThreadWait
 from effactor_interpreters.simulation.sandbox.threads.lock_holders import LOCK, RLOCK, kind_of
@@ -317,7 +318,9 @@ def _get(
     if not threads.calls and _has_threads_outside(threads):
         return _REAL_GET(items, block, timeout)
     if items.empty():
-        threads.wait(ThreadWait("a queue.SimpleQueue", lambda: not items.empty(), timeout))
+        is_own = isinstance(cast("object", items), JobsOfCaller)
+        what = "effactor's event loop" if is_own else "a queue.SimpleQueue"
+        threads.wait(ThreadWait(what, lambda: not items.empty(), timeout, is_handover=is_own))
     return items.get_nowait()
 
 
