@@ -213,7 +213,9 @@ def _install(patches: Patches) -> None:
     refuse(socket, "fromfd")
     for name in _PROCESSES:
         refuse(os, name)
-    refuse(vars(selectors)["_PollLikeSelector"], "register", "selector.register")
+    poll_like = vars(selectors)["_PollLikeSelector"]
+    patches.put(poll_like, "__new__", staticmethod(network.new_selector))
+    refuse(poll_like, "register", "selector.register")  # of a selector from before the run
     refuse(signal, "raise_signal")
     patches.put_inside(current_record, signal, "signal", partial(_set_handler, signal.signal))
     if sys.platform == "win32":

@@ -25,6 +25,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar, final
 
 from typing_extensions import override
 
+from effactor_interpreters.runtime.actors.router import Routee
 from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.parts import Part
 from effactor_interpreters.simulation.events.events import SCENARIO
@@ -161,6 +162,10 @@ class Ownership:
         else:
             self.nodes.add(owner.path)
 
+    def is_node(self, cell: Cell) -> bool:
+        """Return whether an actor owns a socket, or has owned one."""
+        return _path_of(cell) in self.nodes
+
     def is_paused(self, owner: Owner | None) -> bool:
         return owner is not None and owner.path in self._participants.paused
 
@@ -185,7 +190,9 @@ class Ownership:
 
 
 def _path_of(cell: Cell) -> str:
-    return path_in(cell.system, cell.front.ref.path)
+    """Return the path of an actor. Faults know the worker of a pool only by the pool's path."""
+    front = cell.router.front if isinstance(cell, Routee) else cell
+    return path_in(cell.system, front.ref.path)
 
 
 def has_crashed(owner: Owner | None) -> bool:
