@@ -40,13 +40,14 @@ StepKind: TypeAlias = Literal[
     "release",
 ]
 
-StepDetail: TypeAlias = Literal["", "timeout", "deadlock", "reply", "held"]
+StepDetail: TypeAlias = Literal["", "timeout", "deadlock", "reply", "held", "data"]
 """Refines a step's kind.
 
 * `timeout`: the timer is a timeout.
 * `deadlock`: the note reports that a database has detected a deadlock.
 * `reply`: the step waits for a reply from its target.
 * `held`: the step waits for something that its target holds, such as a lock.
+* `data`: the tell is a packet with data, and not the start or the end of a connection.
 """
 
 

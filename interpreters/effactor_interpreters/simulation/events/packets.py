@@ -7,17 +7,70 @@ it. A partition holds a packet of TCP, and loses a datagram.
 from __future__ import annotations
 
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Final
+from enum import Enum
+from typing import TYPE_CHECKING, Final, NamedTuple, cast
 
 from typing_extensions import override
 
-from effactor_interpreters.fibers.phrases import Phrase
+from effactor_interpreters.fibers.phrases import Phrase, phrase
+from effactor_interpreters.simulation.events.events import mention
+from effactor_interpreters.simulation.events.packet_words import readable_words
 
 if TYPE_CHECKING:
     from effactor_interpreters.simulation.events.events import SimulatedEvent
 
 SHOWN_BYTES: Final = 200
 """How many bytes of a packet we keep for reports."""
+
+
+class News(Enum):
+    """What a packet brings. Each value is the trace's sentence for sockets that are no nodes."""
+
+    DATA = "{size} from {there} arrived at {here}"
+    UNDELIVERED = "bytes arrived at {there}, which is closed"
+    CONNECTION = "a connection from {there} arrived at {here}"
+    CONNECTED = "{here} connected to {server}"
+    REFUSED = "{here} could not connect to {server}"
+    HANDSHAKE = "a packet of the handshake with {server} arrived"
+    END = "the end of the stream from {there} arrived at {here}"
+    RESET = "a reset from {there} arrived at {here}"
+
+    def sentence(self, *, here: str = "", there: str = "", server: str = "") -> str:
+        return self.value.format(size="{size}", here=here, there=there, server=server)
+
+
+_NOUNS: Final = {
+    News.CONNECTION: "a connection",
+    News.CONNECTED: "the acceptance of its connection",
+    News.HANDSHAKE: "a packet of the handshake",
+    News.END: "the end of the stream",
+    News.RESET: "a reset",
+}
+_LABELS: Final = {
+    News.CONNECTION: "(connects)",
+    News.CONNECTED: "(accepts)",
+    News.REFUSED: "(cannot connect)",
+    News.HANDSHAKE: "(handshake)",
+    News.END: "(closes)",
+    News.RESET: "(resets)",
+}
+
+
+class Transfer(NamedTuple):
+    """How a packet travels between two nodes, or between a node and the test.
+
+    Attributes:
+        sender: The path of the owner of the sending socket.
+        receiver: The path of the owner of the receiving socket.
+        sent_in: The number of the step that has sent the packet, or its first part.
+        is_routine: Whether the packet only confirms a connection, or ends one that has served.
+    """
+
+    news: News
+    sender: str
+    receiver: str
+    sent_in: int
+    is_routine: bool = False
 
 
 @dataclass(unsafe_hash=True)
@@ -27,24 +80,79 @@ class Packet:
     Attributes:
         cut: Says which part of the data arrives, or is empty if all of it does.
         words: The sentence for the trace, in which `{size}` stands for the data.
-        data: The first bytes, if the packet is remote.
+        data: The first bytes, if the packet has a `transfer`.
         is_remote: Whether the packet is a datagram, or travels between two different owners. The
             source and the target of its event are then those owners.
+        transfer: If a node is at one of its ends, the packet is described by this, not by `words`.
     """
 
     cut: str
     words: str = field(compare=False)
     size: int = field(compare=False)
-    data: bytes = field(default=b"", compare=False)
+    data: bytes = field(default=b"", compare=False, repr=False)
     is_remote: bool = field(default=False, compare=False)
+    transfer: Transfer | None = field(default=None, compare=False)
 
     @property
     def content(self) -> str:
-        """Describes the data."""
-        return f"{self.size} byte{'s' * (self.size != 1)}"
+        """The first words of the data in angle brackets, or else its size."""
+        words = readable_words(self.data)
+        return f"<{words}>" if words else f"{self.size} byte{'s' * (self.size != 1)}"
+
+    @property
+    def label(self) -> str:
+        """The text on the arrow of a packet that has a `transfer`."""
+        assert self.transfer is not None
+        if self.transfer.news in _LABELS:
+            return _LABELS[self.transfer.news]
+        words = readable_words(self.data) or self.content
+        if self._misses_its_socket():
+            return f"(lost) {words}"
+        return f"(part of) {words}" if self.cut else words
+
+    def _misses_its_socket(self) -> bool:
+        return self.transfer is not None and self.transfer.news is News.UNDELIVERED
+
+    def describe_arrival(self, *, past: bool = False) -> str:
+        """Return a clause such as "ann receives <granted> from voter"."""
+        assert self.transfer is not None
+        receiver = mention(self.transfer.receiver)
+        if self.transfer.news is News.REFUSED:
+            verb = " could not connect" if past else " cannot connect"
+            is_known = self.transfer.sender != self.transfer.receiver
+            return (
+                phrase(receiver, verb, " to ", mention(self.transfer.sender))
+                if is_known
+                else self.words
+            )
+        if self._misses_its_socket():
+            verb = " did not reach " if past else " does not reach "
+            return phrase(f"{self.content} from ", mention(self.transfer.sender), verb, receiver)
+        what = _NOUNS.get(self.transfer.news) or self.cut + self.content
+        verb = "received" if past else "receives"
+        return phrase(receiver, f" {verb} {what} from ", mention(self.transfer.sender))
+
+    def describe_sending(self) -> str:
+        """Return a clause such as "voter sends <granted> to ann"."""
+        assert self.transfer is not None
+        sender = mention(self.transfer.sender)
+        receiver = mention(self.transfer.receiver)
+        match self.transfer.news:
+            case News.DATA | News.UNDELIVERED:
+                return phrase(sender, f" sends {self.content} to ", receiver)
+            case News.CONNECTION | News.HANDSHAKE:
+                return phrase(sender, " connects to ", receiver)
+            case News.CONNECTED | News.REFUSED:
+                return phrase(receiver, " tries to connect to ", sender)
+            case News.END:
+                return phrase(sender, " closes a connection to ", receiver)
+            case News.RESET:
+                return phrase(sender, " resets a connection to ", receiver)
 
     @override
     def __str__(self) -> str:
+        if self.transfer is not None:
+            return self.describe_arrival(past=True)
         if isinstance(self.words, Phrase):
             return self.words  # a real server's reply is never split, and its size is not shown
         return self.cut + self.words.replace("{size}", self.content)
@@ -55,11 +163,13 @@ class SentDatagram:
     """The content of a datagram that is under way.
 
     Attributes:
+        sent_in: The number of the step that has sent it.
         is_lost: Whether a fault has taken it, so that its arrival delivers nothing.
         is_duplicated: Whether it has a copy, or is one.
     """
 
     data: bytes
+    sent_in: int
     is_lost: bool = False
     is_duplicated: bool = False
 
@@ -77,9 +187,19 @@ class Datagram(Packet):
     is_lost: bool = False
 
     @override
+    def _misses_its_socket(self) -> bool:
+        return self.is_lost
+
+    @override
     def __str__(self) -> str:
         text = super().__str__()
-        return text.replace(" arrived at ", " did not reach ") if self.is_lost else text
+        is_plain_loss = self.is_lost and self.transfer is None
+        return text.replace(" arrived at ", " did not reach ") if is_plain_loss else text
+
+
+def transfer_of(subject: object) -> Transfer | None:
+    """Return the transfer of a record's subject, if that is a packet from or to a node."""
+    return cast("Packet", subject).transfer if issubclass(type(subject), Packet) else None
 
 
 def packet_of(event: SimulatedEvent) -> Packet | None:

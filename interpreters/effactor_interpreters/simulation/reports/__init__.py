@@ -5,6 +5,7 @@ Writing the reports:
 * `facts`: the record of a failure, from which all reports are made
 * `explain`: writes the text report with its replay command, and decides what fits on one screen
 * `diagram`: the sequence diagram in plain text; folds repeated rounds
+* `nodes`: a node is one column, and a packet is an arrow; which events of a node are routine
 * `ticks`: finds the ticks of heartbeats, and chooses those that the diagrams fold
 * `readable_names`: writes a sentence with the readable names of the tasks that it mentions
 * `failure_page`: the HTML page, with the failing run beside a passing one

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from itertools import islice
 from platform import python_version
 from typing import TYPE_CHECKING, Final, NamedTuple
 
@@ -38,7 +39,7 @@ from effactor_interpreters.simulation.reports.ticks import FoldedTicks
 from effactor_interpreters.simulation.sandbox.call_sites import raising_line
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Callable, Container, Iterator, Sequence
 
     from effactor.traces._steps import DiagramStep, KeyedSteps, StepKey
     from effactor_interpreters.simulation.reports.facts import FailureFacts
@@ -92,7 +93,7 @@ def compare_runs(failure: FailureFacts, observe: Callable[[str], ObservedRun]) -
         failure = replace(failure, trace=again.run.recorded.trace)
         failure = failure._with_details(died=again.run.died)
     failure = with_readable_names(failure)
-    steps = steps_of_runs(runs)
+    steps = steps_of_runs(runs, explain.marks_of(failure))
     if not failure._details.draws_overtaken_messages:
         steps = [{key: step for key, step in each.items() if not step.is_late} for each in steps]
     failing, *others = steps
@@ -224,11 +225,28 @@ def _story_of_search(failure: FailureFacts, steps: KeyedSteps) -> FailureSentenc
             chosen |= {step, latest_writes.get(step.source, step)}
         if step.changes:
             latest_writes[step.source] = step
+    if details.nodes:
+        chosen.update(_packets_beside_faults(list(steps.values()), details.fault_steps))
     ordered = [step for step in steps.values() if step in chosen]
     breaking = [
         step for step in ordered[_MAX_NUMBERED_STEPS:] if step.record == details.breaking_step != 0
     ]
     return FailureSentence([explain.summary(failure)], [*ordered[:_MAX_NUMBERED_STEPS], *breaking])
+
+
+def _packets_beside_faults(
+    steps: Sequence[DiagramStep], faults: Container[int]
+) -> Iterator[DiagramStep]:
+    """Yield the last data that each fault's node has exchanged before it, and the next it gets."""
+    for index, fault in enumerate(steps):
+        if fault.record not in faults:
+            continue
+        earlier = (
+            each for each in reversed(steps[:index]) if fault.source in {each.source, each.target}
+        )
+        later = (each for each in steps[index:] if each.target == fault.source)
+        for side in (earlier, later):
+            yield from islice((each for each in side if each.detail == "data"), 1)
 
 
 def _add_remarks(
@@ -282,6 +300,8 @@ def _effect(step: DiagramStep, twin: DiagramStep | None) -> str:
             text = other.text(40, names=True, unlike=[step.reply])
             effect += f" <i>where the passing run gets</i> {code(text)}"
         return effect
+    if step.detail == "data":
+        return f"arrives at <b>{safe_html(step.target)}</b>"
     if step.kind == "write" and step.resource:
         # We saw no change, but can only say "looks like": two different objects may have the same
         # repr, and we compare only a part of large values.

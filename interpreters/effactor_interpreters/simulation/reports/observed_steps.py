@@ -23,11 +23,13 @@ from effactor.traces._steps import (
 )
 from effactor_interpreters.fibers.endless_waits import waits_of
 from effactor_interpreters.fibers.timer_labels import RunTimerLabel
-from effactor_interpreters.simulation.choices.script import unnumbered
+from effactor_interpreters.simulation.choices.script import unnumbered, without_digits
 from effactor_interpreters.simulation.events.events import SCENARIO
+from effactor_interpreters.simulation.events.packets import News, transfer_of
 from effactor_interpreters.simulation.events.replica_paths import shown_replica
 from effactor_interpreters.simulation.events.timers import describe_firing, is_timeout
 from effactor_interpreters.simulation.reports.diagram import path_of
+from effactor_interpreters.simulation.reports.nodes import as_arrow, routine_records
 from effactor_interpreters.simulation.reports.observer import (
     LockUse,
     ObservedEntry,
@@ -36,6 +38,7 @@ from effactor_interpreters.simulation.reports.observer import (
 )
 from effactor_interpreters.simulation.reports.readable_names import render
 from effactor_interpreters.simulation.reports.statement_order import is_noise, noise_in
+from effactor_interpreters.simulation.reports.ticks import heartbeats_of
 from effactor_interpreters.simulation.servers.requests import DatabaseRequest, RequestOutcome
 from effactor_interpreters.simulation.world.participants import DurableRunName
 
@@ -100,10 +103,13 @@ class ObservedRun(NamedTuple):
         return self.swept_run is not None
 
 
-def steps_of_runs(runs: Sequence[ObservedRun]) -> list[KeyedSteps]:
+def steps_of_runs(runs: Sequence[ObservedRun], marked: Collection[int] = ()) -> list[KeyedSteps]:
     """Return the diagram steps of each run.
 
     If a variable is shared within any one run, it is drawn in the diagrams of all runs.
+
+    Args:
+        marked: The numbers of the first run's records that are drawn even if they are routine.
     """
     racing = {line for run in runs for line in _racing_lines_of_test(run)}
     uses = [_variable_uses(run, racing) for run in runs]
@@ -111,7 +117,9 @@ def steps_of_runs(runs: Sequence[ObservedRun]) -> list[KeyedSteps]:
     shared = {name for run, its in pairs for name in _shared_variables(run, its).values()}
     shared = shared or {name for run in runs for name in _checked_variables(run)}
     has_locks = isinstance(runs[0].error, Deadlock)
-    first, *others = (_StepMaker(*pair, shared, has_locks=has_locks).steps() for pair in pairs)
+    makers = [_StepMaker(*pair, shared, has_locks=has_locks) for pair in pairs]
+    first = makers[0].steps(marked)
+    others = [maker.steps() for maker in makers[1:]]
     for steps in others:
         _rename_lanes(steps, first)
     return [index_steps(steps) for steps in (first, *others)]
@@ -206,6 +214,7 @@ class _StepMaker:
         self._observed = observed
         self._has_locks = has_locks
         self._names: Mapping[str, str] = observed.run.recorded.clients
+        self._nodes = observed.run.recorded.nodes
         self._list = StepList(self._lane)
         self._calls: dict[str, DiagramStep] = {}  # each program's latest `free_call` step, by path
         self._time = 0.0
@@ -215,11 +224,12 @@ class _StepMaker:
         named = {_identity(use): use.place.text for use in uses if use.place.text in shared}
         self._variables = named | _shared_variables(observed, uses)
 
-    def steps(self) -> list[DiagramStep]:
+    def steps(self, marked: Collection[int] = ()) -> list[DiagramStep]:
         run = self._observed.run
         entries = self._observed.observer.entries
         focus = self._observed.observer.focus
-        noise = noise_in(run)
+        routine = routine_records(run.recorded, heartbeats_of(run.recorded))
+        noise = noise_in(run) | routine.difference(marked)
         late = {record.step: record for record in run.recorded.late}
         self._add_uses(entries[0])
         for record in run.recorded.trace:
@@ -245,7 +255,7 @@ class _StepMaker:
         return self._without_idle_timers()
 
     def _lane(self, path: str) -> str:
-        name = self._names.get(path, path)
+        name = self._nodes.get(path) or self._names.get(path, path)
         if isinstance(name, DurableRunName) and name.run == self._observed.swept_run:
             return "the run"
         return on_replica(lane_of(name), shown_replica(path))
@@ -258,6 +268,9 @@ class _StepMaker:
             # A crash sweep adds its own step, "The process dies", so don't draw the crash a second
             # time.
             return
+        if transfer := transfer_of(record.subject):
+            self._add_packet(as_arrow(record), transfer.news, point)
+            return
         step = self._list.add(record, entry.value)
         if step is None:
             return
@@ -265,7 +278,9 @@ class _StepMaker:
             # The copies of an actor have separate lanes, but messages to them can race.
             step.resource = self._lane(plain_text(record.target))
         step.point = point
-        step.line = entry.line
+        # A node is in many lines at once, so its latest line says nothing about a fault.
+        is_fault_of_node = record.kind in {"crash", "fault"} and record.target in self._nodes
+        step.line = None if is_fault_of_node else entry.line
         step.branch = entry.branch
         step.client = entry.client and self._lane(entry.client)
         step.changes = list(entry.changes)
@@ -281,6 +296,20 @@ class _StepMaker:
             step.label = snapshot_of_text("The process dies")
             step.source = self._list.steps[0].source if len(self._list.steps) > 1 else "the run"
             step.target = step.source
+
+    def _add_packet(self, arrow: TraceRecord, news: News, point: Hashable) -> None:
+        step = self._list.add(arrow, snapshot_of_text(arrow.subject))
+        assert step is not None
+        step.point = point
+        step.shape = without_digits(arrow.subject)
+        if news is News.DATA:
+            step.detail = "data"
+
+    def _task_in_node(self, path: str) -> str:
+        """Return the name of the task or thread at *path* if it belongs to a node, or else ""."""
+        if self._nodes.get(path, path) == path:
+            return ""
+        return lane_of(self._names.get(path, path)).rpartition("/")[2]
 
     def _describe_timer(self, step: DiagramStep, what: str) -> None:
         if isinstance(what, RunTimerLabel):
@@ -302,7 +331,8 @@ class _StepMaker:
             step.label = snapshot_of_text(subject.label)
             step.shape = subject.shape
             return
-        step.label = snapshot_of_text(render(str(subject), self._names))
+        names = self._observed.run.recorded.shown_names if self._nodes else self._names
+        step.label = snapshot_of_text(render(str(subject), names))
         if not isinstance(subject, RequestOutcome):
             return
         if subject.kind == "waits":
@@ -386,6 +416,7 @@ class _StepMaker:
         )
         step.time = self._time
         step.client = use.client and self._lane(use.client)
+        step.branch = self._task_in_node(use.path)
         step.resource = name
         step.places = frozenset([_identity(use)])
         step.line = use.line

@@ -28,8 +28,9 @@ from effactor_interpreters.fibers.timer_labels import (
     title_of_message,
 )
 from effactor_interpreters.simulation.choices.conditions import plural
-from effactor_interpreters.simulation.choices.script import unnumbered
+from effactor_interpreters.simulation.choices.script import unnumbered, without_digits
 from effactor_interpreters.simulation.events.events import SCENARIO, creating_step
+from effactor_interpreters.simulation.reports.nodes import PacketLabel
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Hashable, Iterable, Iterator, Sequence
@@ -264,5 +265,7 @@ def _shape_of(tick: Tick) -> frozenset[Hashable]:
         if record.kind in _MESSAGES:
             is_reply = record.kind == "reply"
             what = type(record.subject).__name__ if is_reply else title_of_message(record.subject)
+            if type(record.subject) is PacketLabel:
+                what = without_digits(record.subject)
             shape.add((record.kind, unnumbered(record.target), what))
     return frozenset(shape)

@@ -38,7 +38,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from effactor_interpreters.fibers.synchronous import SECOND
 from effactor_interpreters.simulation.events import not_tried
-from effactor_interpreters.simulation.events.packets import SHOWN_BYTES, Packet
+from effactor_interpreters.simulation.events.packets import SHOWN_BYTES, News, Packet, Transfer
 from effactor_interpreters.simulation.sandbox.body_frames import OPENS_CONNECTION, USES_CONNECTION
 from effactor_interpreters.simulation.sandbox.escapes import escape
 from effactor_interpreters.simulation.sandbox.io_of_bodies import refuse_in_body
@@ -105,7 +105,11 @@ class MemorySocket(SimulatedSocket):
     _is_ended_by_peer = False  # whether the peer has ended its stream, or the connection is reset
     _has_end_arrived = False  # whether that news has arrived, so that nothing can hold it any more
     _is_expecting = _is_expecting_reset = False
-    _peer_activity = ""  # describes what the peer has done that the event loop has not noticed yet
+    _peer_activity: News | None = None  # what the peer has done that the loop has not noticed yet
+    _latest_client: Any = ""  # for a listener, the address of the latest client
+    _has_received = False
+    _first_bytes = b""  # the start of the bytes in transit, which `recv` may already have taken
+    _sent_in = 0  # the number of the step in which the peer's activity began
     _in_flight = 0  # how many of the bytes in `_unread` are still in transit
     # The virtual time at which the bytes in transit were sent. It is -1 if the simulator has split
     # the packet, and only the first part has arrived.
@@ -200,10 +204,10 @@ class MemorySocket(SimulatedSocket):
         is_from_other = bool(self._peer_activity) and self._peer_actor() is not self.actor
         # A connection that has reached a listener is complete, so no partition holds that news.
         is_remote = is_from_other and self._is_connected()
-        data = self._first_bytes() if is_remote else b""
         ways: dict[Packet, Callable[[], object]] = {}
         for cut in cuts:
-            packet = Packet(cut, self._words(), size, data, is_remote)
+            packet = Packet(cut, "", size, is_remote=is_remote)
+            self._describe(packet)
             ways[packet] = self._while_open(partial(MemorySocket._arrive, packet=packet))
         target = path_of_owner(self.actor)
         if self._gateway is not None:
@@ -216,15 +220,31 @@ class MemorySocket(SimulatedSocket):
     def _words(self) -> str:
         if self._gateway is not None:
             return self._gateway.describe_arrival()
-        here, there = map(self._network.label, (self._name, self._peer_name))
-        words = self._peer_activity or "{here} was ready"
-        if self._in_flight:
-            words = "{size} from {there} arrived at {here}"
-        return words.replace("{here}", here).replace("{there}", there)
+        here, there = map(self._network.label, (self._name, self._peer_name or self._latest_client))
+        news = News.DATA if self._in_flight else self._peer_activity
+        if news is None:
+            return f"{here} was ready"
+        return news.sentence(here=here, there=there, server=self._server)
 
-    def _first_bytes(self) -> bytes:
-        start = max(0, len(self._unread) - self._in_flight)
-        return bytes(self._unread[start : start + SHOWN_BYTES])
+    def _describe(self, packet: Packet) -> None:
+        """Write into *packet* what the peer has done so far."""
+        packet.words = self._words()
+        packet.size = self._in_flight
+        news = News.DATA if self._in_flight else self._peer_activity
+        sender = self._peer_actor()
+        if news is None or self._gateway is not None:
+            return
+        if sender is self.actor or (news is News.REFUSED and sender is None):
+            if news is not News.REFUSED or self.actor is None:
+                return  # the packet stays inside a node, or no node is involved
+            sender = self.actor
+        has_served = news is News.END and self._has_received and not has_crashed(sender)
+        is_routine = has_served or news is News.CONNECTED
+        source = path_of_owner(sender)
+        packet.transfer = Transfer(
+            news, source, path_of_owner(self.actor), self._sent_in, is_routine
+        )
+        packet.data = self._first_bytes
 
     def _arrive(self, packet: Packet) -> None:
         if self._is_held():
@@ -232,15 +252,15 @@ class MemorySocket(SimulatedSocket):
             self._call_soon(self._notify, [])
             return
         # Update the packet, because more data may have been sent since it was scheduled.
-        packet.words, packet.size = self._words(), self._in_flight
-        if packet.is_remote:
-            packet.data = self._first_bytes()
-        self._in_flight -= _CUTS[packet.cut](self._in_flight)
+        self._describe(packet)
+        arrived = _CUTS[packet.cut](self._in_flight)
+        self._in_flight -= arrived
+        self._first_bytes = self._first_bytes[arrived:]
         if packet.cut:
             self._network.splits -= 1
             self._sent_at = -1
         else:
-            self._peer_activity = ""
+            self._peer_activity = None
             self._has_end_arrived = self._is_ended_by_peer
         self._call_soon(self._notify, self._watchers())
 
@@ -255,8 +275,8 @@ class MemorySocket(SimulatedSocket):
         # run first, because they often unregister this socket's reader or writer.
         self._call_soon(self.poll)
 
-    def _on_peer_event(self, news: str, data: bytes = b"") -> None:
-        """Receive *data* or a state change from the peer. *news* describes it for the trace."""
+    def _on_peer_event(self, news: News, data: bytes = b"") -> None:
+        """Receive *data* or a state change from the peer."""
         if data and self._gateway is not None and self._timeout != 0:
             # This is a real server's reply to a blocking socket, so make the data readable
             # immediately. We need no event for its arrival, because resuming the blocked thread is
@@ -265,6 +285,11 @@ class MemorySocket(SimulatedSocket):
             return
         if not self._peer_activity:
             self._sent_at = self._network.clock.nanoseconds
+        if not self._peer_activity or (data and not self._in_flight):
+            self._sent_in = self._network.counters.steps
+        if data and len(self._first_bytes) == self._in_flight:
+            self._first_bytes = (self._first_bytes + data[:SHOWN_BYTES])[:SHOWN_BYTES]
+            self._has_received = True
         self._peer_activity = news
         self._unread += data
         self._in_flight += len(data)
@@ -312,6 +337,7 @@ class MemorySocket(SimulatedSocket):
             host = loopback if self._name[0] == ANY_HOST[self.family] else self._name[0]
             self._set_local_address(self._address((host, self._name[1])))
         self._server = self._network.label(address)
+        self._last_peer_actor = self._network.last_owner_at(self.type, address)
         code = self._connect(address)
         # Blocking sockets and Unix sockets return the result immediately. A non-blocking TCP socket
         # reports it later, through `SO_ERROR`.
@@ -322,9 +348,7 @@ class MemorySocket(SimulatedSocket):
 
     def _report_connect(self, code: int) -> None:
         self._error = code
-        self._on_peer_event(
-            f"{{here}} {'could not connect' if code else 'connected'} to {self._server}"
-        )
+        self._on_peer_event(News.REFUSED if code else News.CONNECTED)
 
     def _listener_at(self, address: Any) -> MemorySocket | None:
         for each in self._network.sockets.values():
@@ -384,12 +408,13 @@ class MemorySocket(SimulatedSocket):
         scheduler = self._network.scheduler
         give_up = self._while_open(MemorySocket._give_up_connect)
         timeout = scheduler.fault_timer(deadline, give_up, "timeout of a connect")
-        words = f"a packet of the handshake with {self._server} arrived"
-        packet = Packet("", words, 0, is_remote=True)
+        source, target = map(path_of_owner, way)
+        packet = Packet("", News.HANDSHAKE.sentence(server=self._server), 0, is_remote=True)
+        sent_in = self._network.counters.steps
+        packet.transfer = Transfer(News.HANDSHAKE, source, target, sent_in, is_routine=True)
         ways: dict[Packet, Callable[[], object]] = {
             packet: self._while_open(MemorySocket._continue_connect)
         }
-        source, target = map(path_of_owner, way)
         arrival = scheduler.expect(source, target, ways, prompt=True)
         self._held_connect = _HeldConnect(address, timeout, arrival)
 
@@ -422,9 +447,8 @@ class MemorySocket(SimulatedSocket):
         self._last_peer_actor = client.actor
         accepted.accept_client(client, address)
         self._backlog = [*(self._backlog or ()), accepted]
-        self._on_peer_event(
-            f"a connection from {self._network.label(client._name)} arrived at {{here}}"
-        )
+        self._latest_client = client._name
+        self._on_peer_event(News.CONNECTION)
 
     def accept_client(self, client: MemorySocket, address: Any) -> None:
         """Make this socket the server's end of the connection from *client* to *address*."""
@@ -444,17 +468,22 @@ class MemorySocket(SimulatedSocket):
             self._error = errno.ECONNRESET if self._can_receive else errno.EPIPE
         self._can_send = self._can_receive = False
         self._is_ended_by_peer = True
-        self._on_peer_event("a reset from {there} arrived at {here}")
+        self._on_peer_event(News.RESET)
 
-    def _expect_reset(self) -> None:
+    def _expect_reset(self, sent: bytes) -> None:
         """Reset the connection when our bytes, which are under way, reach the closed peer."""
         if self._is_expecting_reset:
             return
         self._is_expecting_reset = True
         there = self._network.label(self._peer_name)
-        packet = Packet("", f"bytes arrived at {there}, which is closed", 0, is_remote=True)
+        packet = Packet("", News.UNDELIVERED.sentence(there=there), len(sent), is_remote=True)
         source = path_of_owner(self.actor)
         target = path_of_owner(self._peer_actor())
+        if source != target:
+            packet.data = sent[:SHOWN_BYTES]
+            packet.transfer = Transfer(
+                News.UNDELIVERED, source, target, self._network.counters.steps
+            )
         self._network.expect(source, target, {packet: self._while_open(MemorySocket._reset)})
 
     def getpeername(self) -> Any:
@@ -473,7 +502,7 @@ class MemorySocket(SimulatedSocket):
             if peer := self._peer():
                 peer._can_receive = False
                 peer._is_ended_by_peer = True
-                peer._on_peer_event("the end of the stream from {there} arrived at {here}")
+                peer._on_peer_event(News.END)
         self.poll()
 
     def _has_no_linger(self) -> bool:
@@ -508,7 +537,7 @@ class MemorySocket(SimulatedSocket):
             return
         self._shut_down(socket.SHUT_WR)
         if self._unread:
-            peer._expect_reset()
+            peer._expect_reset(self._first_bytes)
 
     def _real_close(self) -> None:
         if self._fd < 0:
@@ -555,14 +584,14 @@ class MemorySocket(SimulatedSocket):
             # An injected reset delivers either none or half of the data before the connection
             # breaks.
             if arrives := sent if lost is None else sent[: len(sent) // 2 if lost else 0]:
-                peer._on_peer_event("data", arrives)
+                peer._on_peer_event(News.DATA, arrives)
             if lost is not None:
                 peer._reset()
                 self._reset()
         # The peer has closed its socket. As on Linux, this send succeeds, but it resets the
         # connection. That needs the bytes to get there.
         elif sent and self._network.is_cut(self.actor, self._peer_actor()):
-            self._expect_reset()
+            self._expect_reset(sent)
         elif sent:
             self._reset()
         return len(sent)

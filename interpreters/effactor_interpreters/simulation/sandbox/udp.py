@@ -24,7 +24,13 @@ from ipaddress import ip_address
 from selectors import EVENT_READ, EVENT_WRITE
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
-from effactor_interpreters.simulation.events.packets import SHOWN_BYTES, Datagram, SentDatagram
+from effactor_interpreters.simulation.events.packets import (
+    SHOWN_BYTES,
+    Datagram,
+    News,
+    SentDatagram,
+    Transfer,
+)
 from effactor_interpreters.simulation.sandbox.body_frames import USES_CONNECTION
 from effactor_interpreters.simulation.sandbox.escapes import escape
 from effactor_interpreters.simulation.sandbox.io_of_bodies import refuse_in_body
@@ -68,7 +74,7 @@ class _Route:
 
     def send(self, data: bytes) -> None:
         is_cut = self.network.is_cut(self.sender, self._receiving_actor())
-        self.line.append(SentDatagram(data, is_lost=is_cut))
+        self.line.append(SentDatagram(data, self.network.counters.steps, is_lost=is_cut))
         if len(self.line) == 1:
             self._expect_first()
 
@@ -86,20 +92,27 @@ class _Route:
 
     def _expect_first(self) -> None:
         label = self.network.label
-        words = f"{{size}} from {label(self.origin)} arrived at {label(self.address)}"
-        data = self.line[0].data
-        packet = Datagram("", words, len(data), data[:SHOWN_BYTES], is_remote=True, line=self.line)
+        words = News.DATA.sentence(here=label(self.address), there=label(self.origin))
+        packet = Datagram("", words, 0, is_remote=True, line=self.line)
+        self._describe(packet, self.line[0])
         source = path_of_owner(self.sender)
         target = path_of_owner(self._receiving_actor())
         self.network.expect(source, target, {packet: partial(self._arrive, packet)})
+
+    def _describe(self, packet: Datagram, sent: SentDatagram) -> None:
+        packet.size = len(sent.data)
+        receiver = self._receiving_actor()
+        if self.sender is not None or receiver is not None:
+            packet.data = sent.data[:SHOWN_BYTES]
+            source = path_of_owner(self.sender)
+            packet.transfer = Transfer(News.DATA, source, path_of_owner(receiver), sent.sent_in)
 
     def _arrive(self, packet: Datagram) -> None:
         sent = self.line.pop(0)
         if self.line:
             self._expect_first()
         # Update the packet, because the fault `reorder` may have put another datagram first.
-        packet.size = len(sent.data)
-        packet.data = sent.data[:SHOWN_BYTES]
+        self._describe(packet, sent)
         receiver = self._receiver()
         if receiver is None or sent.is_lost or self.network.is_cut(self.sender, receiver.actor):
             packet.is_lost = True

@@ -31,10 +31,12 @@ from effactor.programs._names import brief
 from effactor_interpreters.fibers.phrases import phrase
 from effactor_interpreters.simulation.choices.script import unnumbered
 from effactor_interpreters.simulation.events.events import creating_step, mention
+from effactor_interpreters.simulation.events.packets import News, Packet, Transfer, transfer_of
 from effactor_interpreters.simulation.events.replica_paths import ReplicaPath
 from effactor_interpreters.simulation.faults.events import FAULT_NOUNS, NetworkPartition
 from effactor_interpreters.simulation.reports.explain import describe_event
 from effactor_interpreters.simulation.reports.facts import WindowEdge
+from effactor_interpreters.simulation.reports.nodes import as_arrow
 from effactor_interpreters.simulation.reports.readable_names import render
 from effactor_interpreters.simulation.scenario.run import has_passed
 
@@ -70,6 +72,9 @@ class _Landmark(NamedTuple):
         record = self.record
         if not self.is_sending:
             return describe_event(record)
+        if transfer_of(record.subject):
+            packet: Packet = record.subject
+            return packet.describe_sending()
         source = mention(record.source)
         target = mention(record.target)
         if record.kind == "stop":
@@ -89,7 +94,10 @@ def _landmarks(run: RecordedChoices, fault: RecordedFault) -> list[_Landmark]:
         if step.records_before == end:
             continue  # the trace omits most wake-ups
         record = records[step.records_before]
-        if not _concerns(fault, record, run):
+        if not _concerns(fault, as_arrow(record), run):
+            continue
+        if transfer := transfer_of(record.subject):
+            found += _landmarks_of_packet(step.number, record, transfer)
             continue
         is_message = record.kind in _MESSAGES
         if is_message or record.kind == "timer":
@@ -100,17 +108,25 @@ def _landmarks(run: RecordedChoices, fault: RecordedFault) -> list[_Landmark]:
     return sorted(found, key=lambda each: (each.step, each.is_sending))
 
 
+def _landmarks_of_packet(step: int, record: TraceRecord, transfer: Transfer) -> list[_Landmark]:
+    if transfer.is_routine:
+        return []
+    sending = _Landmark(transfer.sent_in, record, is_sending=True)
+    if transfer.news is not News.DATA:
+        return [sending]  # the kernel handles the others, so their arrival changes little
+    return [sending, _Landmark(step, record, is_sending=False)]
+
+
 def _concerns(fault: RecordedFault, record: TraceRecord, run: RecordedChoices) -> bool:
     """Return whether it can matter if *fault* comes before or after the event of *record*."""
-    source = run.clients.get(record.source, record.source)
-    target = run.clients.get(record.target, record.target)
+    source = run.nodes.get(record.source, record.source)
+    target = run.nodes.get(record.target, record.target)
     if fault.kind == "partition":
         return NetworkPartition.read(fault.detail).cuts(source, target)
     if fault.kind in {"kill_replica", "pause_replica"}:
         on_replicas = (path for path in (record.source, record.target) if type(path) is ReplicaPath)
         return any(path.replica.name == fault.target for path in on_replicas)
-    paths = (source, target, record.source, record.target)
-    return any(f"{path}/".startswith(f"{fault.target}/") for path in paths)
+    return any(f"{path}/".startswith(f"{fault.target}/") for path in (source, target))
 
 
 def _has_moment(fault: RecordedFault) -> bool:
@@ -167,7 +183,7 @@ def _moments(run: RecordedChoices) -> list[Counter[Hashable]]:
 
 
 def _shape_of(landmark: _Landmark) -> Hashable:
-    record = landmark.record
+    record = as_arrow(landmark.record)
     return landmark.is_sending, record.kind, unnumbered(record.source), unnumbered(record.target)
 
 
@@ -289,7 +305,7 @@ def _told_apart(landmark: _Landmark, landmarks: Sequence[_Landmark], run: Record
     """
     text = landmark.describe()
     alike = [each for each in landmarks if each.describe() == text]
-    named = render(text, run.clients)
+    named = render(text, run.shown_names)
     if len(alike) == 1:
         return named
     number = next(number for number, each in enumerate(alike, 1) if each is landmark)
