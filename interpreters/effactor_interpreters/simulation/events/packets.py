@@ -56,6 +56,13 @@ _LABELS: Final = {
 }
 
 
+class PacketLabel(str):
+    """The words on the arrow of a packet. Their `repr` has no quotes."""
+
+    __slots__ = ()
+    __repr__ = str.__str__
+
+
 class Transfer(NamedTuple):
     """How a packet travels between two nodes, or between a node and the test.
 

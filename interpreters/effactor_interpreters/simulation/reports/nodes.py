@@ -13,7 +13,7 @@ from dataclasses import replace
 from itertools import pairwise
 from typing import TYPE_CHECKING
 
-from effactor_interpreters.simulation.events.packets import News, Packet, transfer_of
+from effactor_interpreters.simulation.events.packets import News, Packet, PacketLabel, transfer_of
 from effactor_interpreters.simulation.servers.requests import DatabaseRequest, RequestOutcome
 
 if TYPE_CHECKING:
@@ -22,13 +22,6 @@ if TYPE_CHECKING:
     from effactor.traces._record import TraceRecord
     from effactor_interpreters.simulation.reports.ticks import Heartbeat
     from effactor_interpreters.simulation.scenario.recording import RecordedChoices
-
-
-class PacketLabel(str):
-    """The words on the arrow of a packet. Their `repr` has no quotes."""
-
-    __slots__ = ()
-    __repr__ = str.__str__
 
 
 def as_arrow(record: TraceRecord) -> TraceRecord:

@@ -30,7 +30,7 @@ from effactor_interpreters.fibers.timer_labels import (
 from effactor_interpreters.simulation.choices.conditions import plural
 from effactor_interpreters.simulation.choices.script import unnumbered, without_digits
 from effactor_interpreters.simulation.events.events import SCENARIO, creating_step
-from effactor_interpreters.simulation.reports.nodes import PacketLabel
+from effactor_interpreters.simulation.events.packets import PacketLabel
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Hashable, Iterable, Iterator, Sequence
