@@ -22,10 +22,10 @@ class Node(Actor[Any]):
     """Calls *start* when it starts, and each function that it receives."""
 
     def __init__(self, start: Callable[[], object] = lambda: None) -> None:
-        self.start = start
+        self.begin = start
 
     async def on_started(self) -> None:
-        self.started = await self.on_receive(self.start)
+        self.started = await self.on_receive(self.begin)
 
     async def on_receive(self, message: Any) -> Any:
         result = message()

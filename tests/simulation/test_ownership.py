@@ -126,10 +126,10 @@ class InConstructor(Actor[Never]):
 
 class InHook(Actor[Never]):
     def __init__(self, start: Callable[[], object]) -> None:
-        self.start = start
+        self.begin = start
 
     async def on_started(self) -> None:
-        self.work = self.start()
+        self.work = self.begin()
 
 
 @ORDERS
