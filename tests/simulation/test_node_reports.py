@@ -19,6 +19,7 @@ from simulation.test_fault_reports import DIARY, assert_window_is_true, failure_
 
 from effactor import Actor
 from effactor.faults import Faults
+from effactor.interpreters import replay, simulate
 from effactor_interpreters.simulation.events.packet_words import readable_words
 
 if TYPE_CHECKING:
@@ -304,3 +305,55 @@ def test_the_packet_that_breaks_an_invariant_is_marked() -> None:
     failure = failure_of(scenario)
     assert re.search(r"-rumor fire-+>[| ]+<- breaks the invariant\n", failure.explain(200))
     assert re.search(r'class="n">1</span><b>east</b><div><code>rumor fire', failure.html())
+
+
+class Beacon(Actor[Any]):
+    """Sends its name every second."""
+
+    def on_started(self) -> None:
+        self.task = asyncio.create_task(self.beat())
+
+    async def beat(self) -> None:
+        with socket.socket(type=socket.SOCK_DGRAM) as sender:
+            while True:
+                await asyncio.sleep(1)
+                news = {"rumor": [self.context.self_ref.name]}
+                sender.sendto(json.dumps(news).encode(), ("127.0.0.1", 9001))
+
+
+@pytest.mark.search
+def test_what_other_nodes_do_during_a_pause_is_not_folded_away() -> None:
+    async def scenario(sim: Simulation) -> None:
+        west = sim.actor(await sim.system.spawn(partial(Gossip, 9001), "west"))
+        await sim.system.spawn(Beacon, "ann")
+        await sim.system.spawn(Beacon, "bob")
+        await asyncio.sleep(8.5)
+        assert west.known.count("ann") > 5
+
+    failure = failure_of(scenario, faults=Faults(pause=["/ann"], lasting=6), max_delay=0)
+    report = failure.explain(200)
+    assert "rumor bob" in report.partition("* ann paused")[2]
+    assert failure._details.window
+    for edge in failure._details.window:
+        run = replay(scenario, edge.token)
+        assert run.error is None
+        assert run.injected == {"pause": 1}
+
+
+def test_no_order_is_unusual_just_because_the_tasks_of_a_paused_node_wait() -> None:
+    class Busy(Beacon):
+        async def beat(self) -> None:
+            for _ in range(5):
+                await asyncio.sleep(0)
+
+    async def scenario(sim: Simulation) -> None:
+        await sim.system.spawn(Busy, "busy")
+        await asyncio.gather(asyncio.sleep(1), asyncio.sleep(2))
+        raise ValueError
+
+    def is_weak(seed: int) -> bool:
+        run = simulate(scenario, seed, order="asyncio", faults=Faults(pause=True), jitter=0)
+        assert run.error is not None
+        return bool(run.faults) and run.recorded.has_reordered
+
+    assert not any(map(is_weak, range(20)))

@@ -156,12 +156,14 @@ def fold_ticks(
     drawn: Sequence[TraceRecord],
     marked: Collection[int],
     late_since: float,
+    faults: Collection[int] = (),
 ) -> FoldedTicks:
     """Choose the ticks to leave out of a diagram of the records *drawn*.
 
     Args:
         marked: The numbers of the records that the report points to.
         late_since: The time at which the late event was due, or infinity if none is known.
+        faults: The numbers of the records of the faults.
     """
     if not heartbeats:
         return FoldedTicks()
@@ -173,7 +175,7 @@ def fold_ticks(
     actors = {record.target for record in drawn if record.kind in {"ask", "tell", "start"}}
     for heartbeat in heartbeats:
         ticks = [tick for tick in heartbeat.ticks if any(each.step in numbers for each in tick)]
-        kept = focus.telling_ticks(heartbeat.owner, ticks)
+        kept = focus.telling_ticks(heartbeat.owner, ticks) | _first_after_faults(ticks, faults)
         folded += [tick for index, tick in enumerate(ticks) if index not in kept]
         if not kept and heartbeat.owner not in actors | focus.parties:
             silent_loops.add(heartbeat.owner)
@@ -243,6 +245,19 @@ class _Focus:
             if is_telling or has_error or self._is_marked(tick):
                 kept.add(index)
         return kept
+
+
+def _first_after_faults(ticks: Sequence[Tick], faults: Collection[int]) -> set[int]:
+    """Return the indices of the ticks that are the first of their shape after a fault.
+
+    They show what the others do while the fault's target is gone, which is often the damage.
+    """
+    first: dict[tuple[int, frozenset[Hashable]], int] = {}
+    for index, tick in enumerate(ticks):
+        earlier_faults = sum(fault < tick[0].step for fault in faults)
+        if earlier_faults and (shape := _shape_of(tick)):
+            first.setdefault((earlier_faults, shape), index)
+    return set(first.values())
 
 
 def _first_errors(records: Iterable[TraceRecord]) -> set[int]:

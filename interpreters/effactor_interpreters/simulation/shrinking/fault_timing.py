@@ -51,7 +51,7 @@ if TYPE_CHECKING:
 
 _MESSAGES: Final = frozenset(("ask", "tell", "reply", "failure", "stop"))
 
-_MAX_FURTHER_MOMENTS: Final = 8
+_MAX_FURTHER_MOMENTS: Final = 12
 """How many moments beyond an edge we try, to see whether the test fails there again."""
 
 
