@@ -1,0 +1,83 @@
+"""Correct nodes pass under all kinds of faults: on asyncio, on threads, with SQLite, over TLS."""
+
+from __future__ import annotations
+
+import asyncio
+from functools import partial
+from itertools import count
+from typing import TYPE_CHECKING, Final
+
+import pytest
+from effort import SEED
+from simulation.correct_nodes import ENTRIES, SERVICES, Disk, Entry, Service
+
+from effactor import Actor
+from effactor.faults import Faults
+from effactor.interpreters import Simulation, Verdict, explore
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+    from pathlib import Path
+
+WRITERS: Final = ("ann", "bob")
+ALL_FAULTS: Final = Faults(
+    3,
+    crash=True,
+    restart=True,
+    pause=True,
+    slow=True,
+    drop=True,
+    duplicate=True,
+    delay=True,
+    reorder=True,
+    partition=True,
+    clock=True,
+    reset=True,
+    refuse=True,
+    heal=["/server", "/ann", "/bob"],
+    lasting=5,  # longer than the writers' timeout
+)
+
+
+class Node(Actor):
+    def __init__(self, main: Callable[[], Awaitable[None]]) -> None:
+        self._main = main
+
+    def on_started(self) -> None:
+        self.task = asyncio.ensure_future(self._main())
+
+
+def explore_service(service: Service, folder: Path, schedules: int) -> Verdict:
+    runs = count()
+
+    def each_entry_is_stored_once(sim: Simulation) -> None:
+        disk = Disk(folder / f"{next(runs)}.db")
+        confirmed: list[Entry] = []
+        sim.always(lambda: len({*disk.journal}) == len(disk.journal), name="none is stored twice")
+        sim.always(lambda: {*confirmed} <= {*disk.journal}, name="a confirmed entry is stored")
+        sim.goal(lambda: len(confirmed) == ENTRIES * len(WRITERS), name="all are confirmed")
+        sim.spawn(partial(Node, partial(service.serve, disk)), "server")
+        for name in WRITERS:
+            sim.spawn(partial(Node, partial(service.write, name, confirmed)), name)
+        sim.advance(4)
+
+    return explore(each_entry_is_stored_once, schedules=schedules, seed=SEED, faults=ALL_FAULTS)
+
+
+@pytest.mark.search
+@pytest.mark.parametrize("name", SERVICES)
+def test_correct_nodes_pass_a_few_orders(name: str, tmp_path: Path) -> None:
+    verdict = explore_service(SERVICES[name], tmp_path, 12)
+    assert verdict.ok, str(verdict)
+    assert any(verdict.injected.values())
+
+
+@pytest.mark.campaign
+@pytest.mark.parametrize("name", SERVICES)
+def test_correct_nodes_pass_300_orders_with_all_kinds_of_faults(name: str, tmp_path: Path) -> None:
+    verdict = explore_service(SERVICES[name], tmp_path, 300)
+    assert verdict.ok, str(verdict)
+    of_packets = {"drop", "duplicate", "delay"} if name == "UDP" else {"reset", "refuse"}
+    happened = {kind for kind, times in verdict.injected.items() if times}
+    assert happened >= {"crash", "restart", "pause", "partition", "clock", *of_packets}
+    assert not verdict.allowed  # a fault would excuse an error that these nodes should have caught
