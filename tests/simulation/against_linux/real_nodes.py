@@ -4,8 +4,8 @@ The steps run in lockstep. After each, we wait until the kernel says that all is
 of each node sleeps and has not run since our last look, and TCP has nothing left to deliver. A
 virtual cable delivers a packet during the sender's system call, so none is under way by then.
 
-The simulator differs from Linux in the ways that "The network" in
-docs/reference/simulator-limits.md states. These are all that the comparison excuses:
+The simulator differs from Linux in the ways that "The network" and "Nodes" in
+docs/reference/simulator-limits.md state. These are all that the comparison excuses:
 
 * There is no ICMP: the firewall drops it.
 * A partition in one direction does not stall the other: the firewall lets bare acknowledgements
@@ -27,7 +27,7 @@ import socket
 import subprocess
 import sys
 import time
-from contextlib import ExitStack, closing, nullcontext
+from contextlib import ExitStack, closing, nullcontext, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Final, NamedTuple
 
@@ -94,11 +94,19 @@ def _is_all_delivered(ends: list[_End]) -> bool:
     return not any(end.unacknowledged or end.state in _HANDSHAKE for end in ends)
 
 
+def _new_namespaces() -> dict[str, Namespace]:
+    """Give each node a small table of connections, because each look reads all of that table."""
+    with closing(Namespace()) as parent, parent.entered():
+        with suppress(FileNotFoundError):  # before Linux 6.1
+            Path("/proc/sys/net/ipv4/tcp_child_ehash_entries").write_text("128", encoding="ascii")
+        return {node: Namespace() for node in NODES}
+
+
 class Cable:
     """A namespace for each node, and a link between them. It needs root."""
 
     def __init__(self) -> None:
-        self._namespaces = {node: Namespace() for node in NODES}
+        self._namespaces = _new_namespaces()
         self._link = Link(self._namespaces["bob"], self._namespaces["ann"], 1)
         self.hosts = {"ann": self._link.worker_address, "bob": self._link.server_address}
         for namespace in self._namespaces.values():

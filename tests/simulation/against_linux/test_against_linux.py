@@ -118,6 +118,32 @@ WITH_ROOT: Final = {
         *(READ, HEAL, READ, READ),
     ],
 }
+SEEN_ON_LINUX: Final = {
+    "a partition holds bytes and loses datagrams": (
+        "ok / ok / ok / ok / TimeoutError / 02 / 03 / TimeoutError"
+    ),
+    "a connect waits for the partition or for its timeout": "TimeoutError / ok / ok / ok / 05",
+    "a connect needs both directions": "ok / ok",
+    "a node dies silently behind a partition": (
+        "ok / ok / TimeoutError / end of stream / ECONNREFUSED / ok / EPIPE"
+    ),
+    "held bytes reset the connection when they reach a dead node": (
+        "ok / ok / ok / end of stream / ok / EPIPE"
+    ),
+    "bytes for a node that has died reset the connection after the partition": (
+        "ok / ok / ok / ok / end of stream / EPIPE"
+    ),
+    "held bytes do not make a close a reset": "ok / ok / ok / ok / end of stream / EPIPE",
+    "a held reset does not hide an earlier end of the stream": (
+        "ok / ok / ok / end of stream / ok / ok / EPIPE"
+    ),
+    "a connection is over when both ends have arrived": (
+        "ok / ok / ok / ok / ok / ok / ENOTCONN / ENOTCONN"
+    ),
+    "a muted node receives": "ok / ok / ok / 03 / ok / ok / TimeoutError / 05 / end of stream",
+}
+"""The results of those scripts with threads, so that the gate can check them without root."""
+
 DIRECTED: Final = [
     *(pytest.param(steps, False, id=name) for name, steps in WITHOUT_ROOT.items()),
     *(
@@ -152,6 +178,12 @@ def test_each_order_of_a_script_without_races_observes_what_linux_does(
     for seed in range(4):
         simulated = run_in_simulator(script, seed)
         assert simulated == real, describe_difference(script, real, simulated)
+
+
+@pytest.mark.parametrize("name", WITH_ROOT)
+def test_a_partition_has_the_results_that_linux_has_shown(name: str) -> None:
+    history = run_in_simulator(Script(dict.fromkeys(NODES, "threads"), WITH_ROOT[name]), 0)
+    assert " / ".join(each.result for step in history for each in step) == SEEN_ON_LINUX[name]
 
 
 @pytest.mark.campaign
