@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import asyncio
 import os
 import subprocess
 import sys
 from collections import Counter
+from contextlib import suppress
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -31,8 +33,6 @@ if TYPE_CHECKING:
     from effactor_interpreters.simulation.events.events import SimulatedEvent
 
 pytestmark = pytest.mark.search
-
-RUNS = 120
 
 
 class Alarm:
@@ -86,13 +86,14 @@ class StallsAtStep(InOrder):
 
 
 class Sample:
-    """The faults of `RUNS` random runs, after a first run in the default order."""
+    """The faults of many random runs, after a first run in the default order."""
 
     def __init__(
         self,
         test: Callable[[Simulation], object],
         faults: Faults,
         chooser: Callable[[], InOrder] = InOrder,
+        runs: int = 120,
     ) -> None:
         def scenario(sim: Simulation) -> None:
             test(sim)
@@ -101,10 +102,10 @@ class Sample:
         trials = trials.with_conditions(faults=faults, delivery="network")
         with guarded():
             self.steps = trials.run_once(default, 0).steps
-            runs = [trials.run_once(chooser(), draw) for draw in range(1, RUNS + 1)]
-        self.of_runs: list[Sequence[RecordedFault]] = [run.recorded.script.faults for run in runs]
+            ended = [trials.run_once(chooser(), draw) for draw in range(1, runs + 1)]
+        self.of_runs: list[Sequence[RecordedFault]] = [run.recorded.script.faults for run in ended]
         self.faults = [fault for faults in self.of_runs for fault in faults]
-        self.in_words = [text for run in runs for text in run.faults]
+        self.in_words = [text for run in ended for text in run.faults]
 
     def share_between(self, start: float, end: float) -> float:
         """Return the share of the faults within these fractions of the first run's steps."""
@@ -157,6 +158,32 @@ def test_a_rare_message_gets_more_faults_than_a_heartbeat() -> None:
     sample = Sample(test, Faults(drop="/listener"))
     # One of 52 messages would be hit twice.
     assert sum("Alarm" in text for text in sample.in_words) >= 7
+
+
+def test_the_idle_rounds_of_settle_get_few_faults() -> None:
+    async def wait_again_and_again() -> None:
+        while True:
+            with suppress(TimeoutError):
+                async with asyncio.timeout(1):
+                    await asyncio.Event().wait()
+
+    class Waiter(Node):
+        def on_started(self) -> None:
+            self.task = asyncio.create_task(wait_again_and_again())
+
+    def test(sim: Simulation) -> None:
+        sim.spawn(Waiter, "waiter")
+        sim.advance(10)
+        sim.settle()
+
+    def advances_after_settle(sim: Simulation) -> None:
+        sim.spawn(Waiter, "waiter")
+        sim.settle()
+        sim.advance(25)
+
+    faults = Faults(pause=True)
+    assert Sample(test, faults, runs=40).share_between(0.4, 2) < 0.25
+    assert Sample(advances_after_settle, faults, runs=40).share_between(0.8, 2) > 0.3
 
 
 def test_some_runs_put_a_fault_into_the_stall() -> None:

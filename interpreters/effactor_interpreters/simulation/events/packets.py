@@ -6,6 +6,7 @@ it. A partition holds a packet of TCP, and loses a datagram.
 
 from __future__ import annotations
 
+import re
 from dataclasses import dataclass, field
 from enum import Enum
 from typing import TYPE_CHECKING, Final, NamedTuple, cast
@@ -21,6 +22,11 @@ if TYPE_CHECKING:
 
 SHOWN_BYTES: Final = 200
 """How many bytes of a packet we keep for reports."""
+
+_TOPIC_BYTES: Final = 24
+"""Enough bytes for the type of a message, even in JSON, and few enough to leave out most data."""
+
+_NOT_LETTERS: Final = re.compile(rb"[^A-Za-z]+")
 
 
 class News(Enum):
@@ -155,6 +161,11 @@ class Packet:
                 return phrase(sender, " closes a connection to ", receiver)
             case News.RESET:
                 return phrase(sender, " resets a connection to ", receiver)
+
+    @property
+    def topic(self) -> str:
+        """The letters among the first bytes, which similar messages of a protocol mostly share."""
+        return _NOT_LETTERS.sub(b"", self.data[:_TOPIC_BYTES]).decode()
 
     @override
     def __str__(self) -> str:

@@ -9,6 +9,7 @@
 * `wait_graph`: explains a deadlock by finding who waits for whom and who holds what
 * `recursion`: names the functions or programs of an infinite recursion
 * `cancel_anywhere`: the choice of the `await` at which a task is cancelled
+* `random_faults`: which of the offered faults a random run takes, and when
 * `outside`: the simulated outside world, including `free_call` and its answers, `buggify`, the
   store, hosts
 * `stream_events`: the events and errors of stream agents; the faults that repeat an event

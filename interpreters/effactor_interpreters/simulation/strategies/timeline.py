@@ -27,6 +27,7 @@ from effactor_interpreters.simulation.events.events import (
     creating_step,
     creation_number,
 )
+from effactor_interpreters.simulation.events.packets import packet_of
 from effactor_interpreters.simulation.events.replica_paths import unique_path
 from effactor_interpreters.simulation.events.turns import Turn
 from effactor_interpreters.simulation.stepping.simulated_world import running_world
@@ -46,7 +47,7 @@ class Series(NamedTuple):
     """What similar events have in common.
 
     Attributes:
-        what: The type of the message or the reply, or the label of the timer.
+        what: The type of the message or the reply, a packet's topic, or the label of the timer.
     """
 
     kind: str
@@ -60,6 +61,8 @@ class Series(NamedTuple):
             what = without_digits(stable_label(event.subject))
         elif type(event) is Turn and event.begins_branch:
             what = "branch"
+        elif packet := packet_of(event):
+            what = packet.topic
         else:
             what = type_of(event.subject)
         return Series(event.kind, what, unique_path(event.source), unique_path(event.target))
@@ -110,6 +113,10 @@ def can_be_slow(event: SimulatedEvent) -> bool:
     return event.kind not in {"start", "started"}
 
 
+def _is_between_nodes(event: SimulatedEvent) -> bool:
+    return event.source != event.target and packet_of(event) is not None
+
+
 class Timeline:
     """The events of one run. The chooser must report every step to it.
 
@@ -123,6 +130,7 @@ class Timeline:
         self._timers_set: Counter[TimerKind] = Counter()
         self._events_before: list[int] = []  # how many events were created before each step
         self._counts: Counter[Series] = Counter()
+        self._has_packets = False
         self._firings: dict[TimerKind, list[int]] = defaultdict(list)
 
     @property
@@ -132,7 +140,8 @@ class Timeline:
 
     @property
     def has_messages(self) -> bool:
-        return any(series.kind in {"ask", "tell"} for series in self._counts)
+        """Whether an actor has got a message, or a packet has travelled between two nodes."""
+        return self._has_packets or any(series.kind in {"ask", "tell"} for series in self._counts)
 
     def add(self, event: SimulatedEvent, *, is_choice: bool) -> EventName:
         """Record that *event* is about to happen, and return its name."""
@@ -144,6 +153,7 @@ class Timeline:
         series = Series.of(event)
         name = EventName(series, self._counts[series])
         self._counts[series] += 1
+        self._has_packets = self._has_packets or _is_between_nodes(event)
         time = world.virtual_clock.nanoseconds
         if type(event) is Firing:
             time = max(time, event.timer.when)

@@ -1,6 +1,6 @@
 """`Swarm`: which faults a random run has, and at which moments.
 
-A run is *offered* faults between its steps and within them; see `offers`. If it took each offer
+`faults.offers` *offers* faults between a run's steps and within them. If the run took each offer
 with the same probability, it would spend its small budget while the test starts: three of four
 faults fell into the first tenth of a test that way. And a kind that is offered early and often
 would crowd out the others. So the first run of a search counts its offers, and most later runs plan
@@ -9,7 +9,9 @@ one of three placements:
 
 * *Anywhere.* The fault takes an offer that is drawn from the whole length of the first run. An
   offer weighs less if its circumstances are frequent, because most heartbeats are like all the
-  others. We add up the weights as the run goes, so the plan also fits another order of events.
+  others. It also weighs less the longer the run has waited to settle: a cluster that sets ever new
+  timeouts is idle for 100 rounds then, which was six sevenths of one test. We add up the weights as
+  the run goes, so the plan also fits another order of events.
 * *In the stall,* soon after the strategy has begun to hold back its slow sender. Some bugs need a
   fault and a close race together, and two independent draws seldom meet.
 * *Soon after the previous fault,* while the system recovers from that.
@@ -32,12 +34,14 @@ Invariants:
 from __future__ import annotations
 
 import random
-from collections import Counter
+from collections import defaultdict
 from math import ceil, sqrt
 from typing import TYPE_CHECKING, Final, NamedTuple, Protocol, TypeVar
 
 from effactor_interpreters.simulation.choices.script import event_label, without_digits
+from effactor_interpreters.simulation.events.packets import packet_of
 from effactor_interpreters.simulation.faults.events import FaultEvent
+from effactor_interpreters.simulation.stepping.simulated_world import running_world
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -71,6 +75,9 @@ _RANGE_OF_RATES: Final = 2.5
 _RANGE_OF_SOON: Final = 1.0
 """The same for a fault that must come soon. It waits for 2 to 20 moments on average."""
 
+_FADING_ROUNDS: Final = 10
+"""After this many rounds of waiting to settle, an offer has a quarter of its weight."""
+
 _KEPT_KINDS_SHARE: Final = 0.5
 """The probability that a run with a fixed rate may have a given kind of fault."""
 
@@ -97,15 +104,24 @@ class _Circumstances(NamedTuple):
             return _Circumstances(fault.kind, without_digits(fault.target))
         involved = (each for each in events if fault.target in {each.source, each.target})
         event = offer.about or next(involved, events[0])
-        return _Circumstances(fault.kind, event_label(event), event.target == fault.target)
+        packet = packet_of(event)
+        what = event_label(event) if packet is None else packet.topic
+        return _Circumstances(fault.kind, what, event.target == fault.target)
 
 
-def _weight(count: int) -> float:
+def _weight(count: float) -> float:
     """Return the weight of one among *count* similar offers.
 
     With the root, a hundred heartbeats together get ten times as many faults as one unique message.
     """
-    return 1 / sqrt(count)
+    return 1 / sqrt(max(1, count))
+
+
+def _fading() -> float:
+    """Return the factor on the weights of the offers at this moment of the run."""
+    rounds = running_world().rounds
+    age = 1 + rounds.passed / _FADING_ROUNDS if rounds.is_ending else 1
+    return 1 / (age * age)
 
 
 def _split(options: Sequence[SimulatedEvent]) -> tuple[list[SimulatedEvent], list[FaultEvent]]:
@@ -116,10 +132,17 @@ def _split(options: Sequence[SimulatedEvent]) -> tuple[list[SimulatedEvent], lis
 
 
 class FirstOffers:
-    """The faults that the first run of a search was offered."""
+    """The faults that the first run of a search was offered.
+
+    Attributes:
+        counts: The number of offers in each of the circumstances. A faded offer counts less than 1.
+    """
 
     def __init__(self) -> None:
-        self.counts: Counter[_Circumstances] = Counter()
+        self.counts: dict[_Circumstances, float] = {}
+
+    def add(self, circumstances: _Circumstances) -> None:
+        self.counts[circumstances] = self.counts.get(circumstances, 0) + _fading()
 
     def lengths(self) -> dict[Recorded, float]:
         """Return the total weight of each kind's offers."""
@@ -140,7 +163,8 @@ class CountingOffers:
 
     def __call__(self, position: int, options: Sequence[SimulatedEvent]) -> int:
         events, offers = _split(options)
-        self._first.counts.update(_Circumstances.of(offer, events) for offer in offers)
+        for offer in offers:
+            self._first.add(_Circumstances.of(offer, events))
         return self._chooser(position, options)
 
 
@@ -166,7 +190,7 @@ class _Anywhere:
         self._kind = kind
         self._distance = distance
         self._usual = first.counts
-        self._seen: Counter[_Circumstances] = Counter()
+        self._seen: dict[_Circumstances, float] = defaultdict(float)
 
     def pick(
         self, offers: Sequence[FaultEvent], events: Sequence[SimulatedEvent]
@@ -175,9 +199,11 @@ class _Anywhere:
             if offer.fault.kind != self._kind:
                 continue
             circumstances = _Circumstances.of(offer, events)
-            self._seen[circumstances] += 1
+            fading = _fading()
+            self._seen[circumstances] += fading
             # What the first run has not seen can be frequent too, such as retries after a fault.
-            self._distance -= _weight(max(self._usual[circumstances], self._seen[circumstances]))
+            count = max(self._usual.get(circumstances, 0), self._seen[circumstances])
+            self._distance -= fading * _weight(count)
             if self._distance < 0:
                 return offer
         return None
@@ -266,7 +292,7 @@ class Swarm:
     def _draw_kinds(self, faults: Faults, offered: Sequence[Recorded]) -> list[Recorded]:
         """Draw the kind of each planned fault, within the limits of *faults*."""
         left: dict[Recorded, int] = {kind: _limit(faults, kind) or 0 for kind in offered}
-        most = min(sum(left.values()), self._first.counts.total())
+        most = min(sum(left.values()), ceil(sum(self._first.counts.values())))
         if faults.budget is not None:
             most = min(most, faults.budget)
         # Most plans use most of the budget. Some use less, because a fault can hide another's harm.
