@@ -26,6 +26,7 @@ MODULES: Final = {
     "topics": "topics",
     "simulator": "simulator",
     "heartbeats": "heartbeats.figures",
+    "clusters": "clusters.figures",
     "long-runs": "long_runs",
     "starting": "starting",
     "neighbors": "neighbors",

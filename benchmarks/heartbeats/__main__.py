@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import argparse
+from dataclasses import replace
 
 from benchmarks import actorbugs
 from benchmarks.actorbugs import Bug
 from benchmarks.actorbugs.arguments import count
 from benchmarks.heartbeats.catalogue import BESIDE_HEARTBEATS, FOR_TUNING, HELD_OUT, MODELS
-from benchmarks.heartbeats.figures import ORDERS, SEEDS, found_row, search_each, twin_of
+from benchmarks.heartbeats.figures import ORDERS, SEEDS, TOPIC, found_row, search_each, twin_of
 from benchmarks.measuring import Row, table
 
 SELECTIONS: dict[str, tuple[Bug, ...]] = {
@@ -20,21 +21,22 @@ SELECTIONS: dict[str, tuple[Bug, ...]] = {
 }
 
 
-def main() -> None:
+def main(topic: str, selections: dict[str, tuple[Bug, ...]]) -> None:
     """Print the first failing run of each search, and a row for each name."""
-    parser = argparse.ArgumentParser(prog="python -m benchmarks.heartbeats", description=__doc__)
-    parser.add_argument("names", choices=SELECTIONS, nargs="+", metavar="NAME", help="%(choices)s")
+    parser = argparse.ArgumentParser(prog=f"python -m benchmarks.{topic}", description=main.__doc__)
+    parser.add_argument("names", choices=selections, nargs="+", metavar="NAME", help="%(choices)s")
     parser.add_argument("--seeds", type=int, nargs="+", default=SEEDS, help="one search for each")
     parser.add_argument("--limit", type=count, default=ORDERS, help="orders to try with a seed")
     parser.add_argument("--twins", action="store_true", help="search the fixed twins instead")
     options = parser.parse_args()
     rows: list[Row] = []
     for name in options.names:
-        bugs = [twin_of(bug) if options.twins else bug for bug in SELECTIONS[name]]
+        bugs = [twin_of(bug) if options.twins else bug for bug in selections[name]]
         outcomes = search_each(bugs, options.limit, options.seeds)
-        rows.append(found_row(f"{name}: failures found in {options.limit} orders", outcomes))
+        row = found_row(f"{name}: failures found in {options.limit} orders", outcomes)
+        rows.append(replace(row, topic=topic))
     print(table(rows))
 
 
 if __name__ == "__main__":
-    main()
+    main(TOPIC, SELECTIONS)

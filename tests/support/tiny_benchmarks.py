@@ -29,9 +29,10 @@ COMMANDS: Final = {
         "benchmarks.neighbors --tiny --only spawn",
     ],
     "simulation": [
-        *_topics("simulator long-runs heartbeats"),
+        *_topics("simulator long-runs heartbeats clusters"),
         "benchmarks.actorbugs --only lost_update --seeds 1",
         "benchmarks.heartbeats late_report --seeds 0 --limit 2",
+        "benchmarks.clusters split_brain --seeds 0 --limit 2",
         "benchmarks.large_tests programs tasks threads 'durable runs' timed --tiny",
         "benchmarks.published_bugs --only one_writer --seeds 1 --limit 100",
     ],
