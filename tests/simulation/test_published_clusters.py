@@ -80,7 +80,7 @@ def test_the_nodes_of_pysyncobj_agree_and_keep_what_they_have_committed(
                 if await node.ask(node.path):
                     committed.add(node.path)
         await asyncio.sleep(FAULTS_END)
-        while not await nodes[0].ask("last"):
+        while not await nodes[0].ask("last"):  # noqa: ASYNC110 - a retry
             await asyncio.sleep(1)
         while not all("last" in log for log in logs()):  # noqa: ASYNC110 - no event tells it
             await asyncio.sleep(1)
