@@ -6,7 +6,7 @@ import asyncio
 from contextlib import closing
 from functools import partial
 from itertools import chain, repeat
-from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
 from effort import SEED, scaled
@@ -38,7 +38,7 @@ QUICKEST_SEEDS = {
     "lost_reply_cache": 2,
     "gap_in_chain": 2,
 }
-"""For each bug that the benchmark finds, the seed that needs the fewest orders."""
+"""For each bug that the gate searches for, the seed that needs the fewest orders."""
 
 each = pytest.mark.parametrize("bug", MODELS, ids=lambda bug: bug.name)
 
@@ -62,6 +62,11 @@ def test_the_default_search_finds_the_bug(name: str, seed: int) -> None:
     assert isinstance(error, AssertionError | Violation)
 
 
+@pytest.mark.campaign
+def test_the_default_search_finds_the_stale_read_whose_orders_are_long() -> None:
+    assert isinstance(first_failure(BY_NAME["deposed_reader"], ORDERS, 0).error, AssertionError)
+
+
 @pytest.mark.search
 @each
 def test_the_twin_passes(bug: Bug) -> None:
@@ -76,7 +81,7 @@ def test_a_restart_between_two_candidates_gives_a_term_two_leaders(
 
     def arranged(sim: Simulation, *, saves_vote: bool) -> None:
         timeouts = chain([2, 2.2, 3], repeat(3))
-        monkeypatch.setattr(on_tcp, "random", SimpleNamespace(uniform=lambda *_: next(timeouts)))
+        monkeypatch.setattr(on_tcp, "random", Mock(uniform=Mock(side_effect=timeouts)))
         disks = on_tcp.start_raft(sim, saves_vote=saves_vote, confirms=True)
         first, second, voter = (ActorRef[None].at(f"/server{number}") for number in (1, 2, 3))
         sim.partition([first], [second])

@@ -231,7 +231,7 @@ class _AtRate:
     ) -> FaultEvent | None:
         if not self._has_begun() or self._uniform() >= self._rate:
             return None
-        offered = dict.fromkeys(offer.fault.kind for offer in offers)
+        offered: dict[Recorded, None] = {offer.fault.kind: None for offer in offers}
         kinds: list[Recorded] = [kind for kind in offered if kind in self._kinds]
         if not kinds:
             return None
@@ -261,14 +261,14 @@ class Swarm:
         self._repeating: _Placement | None = None
         faults = conditions.faults
         assert faults is not None
-        kinds = conditions.chosen
+        kinds: list[Recorded] = list(conditions.chosen)
         is_fault_free = self.uniform() < _FAULT_FREE_SHARE
         if is_fault_free:
             return
         if first.counts and self.uniform() < _PLANNED_SHARE:
             self._plan(faults)
         if self._planned:
-            kinds = tuple(kind for kind in kinds if _limit(faults, kind) is None)
+            kinds = [kind for kind in kinds if _limit(faults, kind) is None]
         self._repeating = self._at_random_rate(kinds)
 
     def _at_random_rate(self, kinds: Sequence[Recorded]) -> _Placement:
