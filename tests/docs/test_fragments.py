@@ -55,6 +55,7 @@ QUOTATIONS: Final = [
     ("help/error-messages.md", "Incompatible types"),
     ("help/error-messages.md", "Argument 1"),
     ("production/redis-mailboxes.md", "appendonly yes"),
+    ("reference/simulator-limits.md", "passes:  without the restart"),
     ("testing/find-races.md", "data      POST /loans"),
     ("testing/fix-races.md", "race (data)"),
     ("workflows/effects-and-services.md", "error: Argument 1"),

@@ -66,7 +66,10 @@ class PacketLabel(str):
     """The words on the arrow of a packet. Their `repr` has no quotes."""
 
     __slots__ = ()
-    __repr__ = str.__str__
+
+    @override
+    def __repr__(self) -> str:
+        return str(self)
 
 
 class Transfer(NamedTuple):

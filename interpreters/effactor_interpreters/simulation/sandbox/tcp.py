@@ -47,6 +47,7 @@ from effactor_interpreters.simulation.sandbox.threads.calls import ThreadWait
 from effactor_interpreters.simulation.world.ownership import has_crashed, path_of_owner
 
 if TYPE_CHECKING:
+    from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.simulation.events.events import Arrival
     from effactor_interpreters.simulation.events.timers import SimulatedTimer
     from effactor_interpreters.simulation.internals.owner import Owner
@@ -563,7 +564,7 @@ class MemorySocket(SimulatedSocket):
         owner = self.process
         if owner is not None and owner is not self._network.participants.current_process():
             # Several processes share this socket, so killing its creator must not close it.
-            self.process = None
+            self.process: System | None = None
         self._pass_to_sender()
         # Never store the memoryview in a variable. A traceback could keep it alive, and the caller
         # could then not resize its buffer.
