@@ -156,6 +156,14 @@ def _by_importance(failing: KeyedSteps, passing: KeyedSteps) -> list[StepKey]:
     pairs = enumerate(zip_longest(failing, passing))
     anchors.append(next((index for index, (a, b) in pairs if a != b), len(failing)))
     lanes = {lane for key in numbered for lane in (key.source, key.target)}
+    # What a node does shows only in its packets, so the peers of such a node are in the story too.
+    packets = [key for key, step in failing.items() if step.detail == "data"]
+    lanes |= {
+        lane
+        for key in packets
+        if key.source in lanes or key.target in lanes
+        for lane in (key.source, key.target)
+    }
     distances: dict[StepKey, int] = {}
     for run in (passing, failing):
         for index, key in enumerate(run):

@@ -80,6 +80,7 @@ class DiagramStep:
         target: The participant that the arrow points to. Equal to `source` if there is no arrow.
         time: Seconds since the start of the run.
         record: The number of the step's trace record, or 0 if it has none.
+        reply_record: The number of the record of the reply that shares this row, or 0.
         shape: A description without concrete values, used to find the same step in another run.
         branch: The source's concurrent branch that took the step, such as `branch 2`, or "".
         client: If the source has concurrent handlers, the participant on whose behalf it acted.
@@ -118,6 +119,7 @@ class DiagramStep:
     point: Hashable = None
     follows: int = 0
     is_routine: bool = False
+    reply_record: int = 0
 
     def shares_resource(self, other: DiagramStep) -> bool:
         """Return whether *other*, a step of the same run, uses the same actor or variable."""
@@ -208,6 +210,7 @@ class StepList:
             self._unanswered[parties] = asks[:2]
             return False
         asks[0].reply = reply.label
+        asks[0].reply_record = reply.record
         asks[0].is_failure = reply.is_failure
         return True
 

@@ -10,14 +10,14 @@ import re
 import socket
 import threading
 import zlib
-from contextlib import closing
+from contextlib import closing, suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
 import pytest
 from simulation.test_fault_reports import DIARY, assert_window_is_true, failure_of, window_of
 
-from effactor import Actor
+from effactor import Actor, ActorStopped
 from effactor.faults import Faults
 from effactor.interpreters import replay, simulate
 from effactor_interpreters.simulation.events.packet_words import readable_words
@@ -155,6 +155,90 @@ def test_the_window_names_the_packets_and_holds_in_a_replay(voter: type[Voter], 
     ]
     assert_window_is_true(scenario, failure, "voter")
     assert "cause:" not in failure.explain()
+
+
+def numbered_steps(page: str) -> list[str]:
+    rows = re.findall(r"<li>(.*?)</li>", page.partition('class="story">')[2].partition("</ol>")[0])
+    return [" ".join(re.sub(r"<.*?>", " ", row.replace("<wbr>", "")).split()) for row in rows]
+
+
+@pytest.mark.search
+def test_the_page_numbers_the_edges_of_the_window_and_the_fault() -> None:
+    first, fault, last = numbered_steps(failure_of(election(), faults=RESTARTS).html())
+    assert first.startswith("1 voter granted")
+    assert fault == "2 voter voter crashes"
+    assert re.match(r"3 bob .*connects", last)
+
+
+class Clerk(Actor[str]):
+    """Reports each request to the voter, and replies with the number of requests."""
+
+    count = 0
+
+    async def on_receive(self, message: str) -> int:
+        reader, writer = await asyncio.open_connection(*ADDRESS)
+        with closing(writer):
+            writer.write(f"vote_for {message}\n".encode())
+            await reader.readline()
+        self.count += 1
+        return self.count
+
+
+@pytest.mark.search
+def test_the_page_draws_the_test_if_the_window_names_its_messages() -> None:
+    async def scenario(sim: Simulation) -> None:
+        await sim.system.spawn(Voter, "voter")
+        clerk = await sim.system.spawn(Clerk, "clerk")
+        with suppress(ActorStopped):
+            assert await clerk.ask("ann") < await clerk.ask("bob")
+
+    failure = failure_of(scenario, faults=Faults(restart=["/clerk"]))
+    page = failure.html()
+    assert all("the test" in edge for edge in window_of(failure))
+    first, fault, last = numbered_steps(page)
+    assert re.match(r"1 (clerk|the test) ", first)
+    assert fault == "2 clerk clerk crashes"
+    assert re.match(r"3 the test .*bob", last)
+    assert '<b class="lane"><span>the test<' in page
+    assert lanes_of(failure) == {"clerk", "voter"}
+
+
+class Fragile(Voter):
+    def on_receive(self, message: object) -> None:
+        raise LookupError
+
+
+class FragileListener(Actor[Any]):
+    def __init__(self) -> None:
+        self.listener = socket.create_server(ADDRESS)
+
+    def on_receive(self, message: object) -> None:
+        raise LookupError
+
+
+@pytest.mark.parametrize("node", [Fragile, FragileListener])
+def test_a_port_that_the_actor_itself_holds_is_explained(node: type[Actor[Any]]) -> None:
+    async def scenario(sim: Simulation) -> None:
+        ref = await sim.system.spawn(node)
+        with suppress(LookupError):
+            await ref.ask("anything")
+        await asyncio.sleep(5)
+
+    report = failure_of(scenario).explain()
+    assert "already in use" in report
+    assert report.count("close the server in `on_stopped`, or catch the exception") == 1
+    assert "raised:" in report
+
+
+@pytest.mark.parametrize("node", [Fragile, FragileListener])
+def test_a_port_that_another_actor_holds_gets_no_such_note(node: type[Actor[Any]]) -> None:
+    async def scenario(sim: Simulation) -> None:
+        await sim.system.spawn(node, "first")
+        await sim.system.spawn(node, "second")
+
+    report = failure_of(scenario).explain()
+    assert "already in use" in report
+    assert "on_stopped" not in report
 
 
 def test_words_that_do_not_fit_on_their_arrow_stand_in_the_margin() -> None:

@@ -42,7 +42,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Container, Iterator, Sequence
 
     from effactor.traces._steps import DiagramStep, KeyedSteps, StepKey
-    from effactor_interpreters.simulation.reports.facts import FailureFacts
+    from effactor_interpreters.simulation.reports.facts import FailureFacts, WindowEdge
 
 _MAX_TITLE_LENGTH: Final = 100  # the maximum length of the page title
 _MAX_ERROR_LENGTH: Final = 4_000  # the maximum length of the error message on the page
@@ -93,7 +93,8 @@ def compare_runs(failure: FailureFacts, observe: Callable[[str], ObservedRun]) -
         failure = replace(failure, trace=again.run.recorded.trace)
         failure = failure._with_details(died=again.run.died)
     failure = with_readable_names(failure)
-    steps = steps_of_runs(runs, explain.marks_of(failure))
+    edges = (edge.record for edge in failure._details.window)
+    steps = steps_of_runs(runs, {*explain.marks_of(failure), *edges})
     if not failure._details.draws_overtaken_messages:
         steps = [{key: step for key, step in each.items() if not step.is_late} for each in steps]
     failing, *others = steps
@@ -118,7 +119,10 @@ def title_of(error: BaseException) -> str:
 def failure_element(runs: ComparedRuns) -> str:
     """Return an HTML fragment that explains a failure, for a page or a notebook."""
     failure = runs.failure
-    story = runs.story or _story_of_search(failure, runs.failing)
+    edges = _steps_at_edges(failure, runs.failing) if runs.is_repeated else {}
+    story = runs.story or _story_of_search(failure, runs.failing, has_edges=bool(edges))
+    if edges:
+        story = _with_window(story, edges, runs)
     twins = {step: runs.passing.get(key) for key, step in runs.failing.items()}
     for number, step in enumerate(story.steps, 1):
         step.number = number
@@ -130,7 +134,8 @@ def failure_element(runs: ComparedRuns) -> str:
     ticks = explain.folded_ticks(failure) if is_same_trace else FoldedTicks()
     _mark_routine(runs, ticks)
     sentence = "".join(map(_part, _capitalized(story)))
-    rows = "".join(_story_row(step, twins[step]) for step in story.steps)
+    is_swept = failure._details.strategy == explain.SWEEP
+    rows = "".join(_story_row(step, twins[step], is_swept=is_swept) for step in story.steps)
     trace = replace(failure.trace, records=failure.trace.records[:_MAX_RECORDS])
     count = "All" if len(failure.trace) <= _MAX_RECORDS else "The first"
     how = "\n".join([*explain.how_found(failure), f"Python {python_version()}"])
@@ -205,10 +210,40 @@ def _heading(failure: FailureFacts) -> str:
     return f'{heading}<pre class="error">{safe_html(rest)}</pre>' if rest else heading
 
 
-def _story_of_search(failure: FailureFacts, steps: KeyedSteps) -> FailureSentence:
+def _steps_at_edges(failure: FailureFacts, steps: KeyedSteps) -> dict[DiagramStep, WindowEdge]:
+    """Return the steps of the failing run that the edges of the fault's window name."""
+    return {
+        step: edge
+        for edge in failure._details.window
+        for step in steps.values()
+        if edge.record and edge.record in {step.record, step.reply_record}
+    }
+
+
+def _with_window(
+    story: FailureSentence, edges: dict[DiagramStep, WindowEdge], runs: ComparedRuns
+) -> FailureSentence:
+    """Add the last fault and the steps at the edges of its window to the numbered steps."""
+    fault = max(runs.failure._details.fault_steps)
+    chosen = {*story.steps, *edges}
+    ordered = [step for step in runs.failing.values() if step in chosen or step.record == fault]
+    for step, edge in edges.items():
+        if edge.is_earlier and step.record > fault:
+            # A message is drawn where it arrives, but the window is about its sending.
+            step.remark = step.remark or "was sent before the fault"
+            step.line = None  # the sender's line at the arrival is not the one that has sent it
+            ordered.remove(step)
+            ordered.insert(sum((each.record or each.follows) < fault for each in ordered), step)
+    return story._replace(steps=ordered)
+
+
+def _story_of_search(
+    failure: FailureFacts, steps: KeyedSteps, *, has_edges: bool
+) -> FailureSentence:
     """Build a fallback explanation for a failure in which we recognized no specific race.
 
-    It highlights the deviations, faults, crashes and deadlocked waits.
+    It highlights the deviations, faults, crashes and deadlocked waits. Unless the page shows the
+    edges of a window, it also guesses which steps near a fault matter.
     """
     details = failure._details
     marked = {*details.steps, *details.fault_steps}
@@ -223,9 +258,9 @@ def _story_of_search(failure: FailureFacts, steps: KeyedSteps) -> FailureSentenc
             # Highlight this step and the same task's latest write, because a cancellation or fault
             # might have interrupted the task in the middle of an update.
             chosen |= {step, latest_writes.get(step.source, step)}
-        if step.changes:
+        if step.changes and not has_edges:
             latest_writes[step.source] = step
-    if details.nodes:
+    if details.nodes and not has_edges:
         chosen.update(_packets_beside_faults(list(steps.values()), details.fault_steps))
     ordered = [step for step in steps.values() if step in chosen]
     breaking = [
@@ -281,12 +316,12 @@ def _part(part: SentencePart) -> str:
     return safe_html(part)
 
 
-def _story_row(step: DiagramStep, twin: DiagramStep | None) -> str:
+def _story_row(step: DiagramStep, twin: DiagramStep | None, *, is_swept: bool) -> str:
     line = code(step.label.text(80))
     if step.line is not None:
         line = f"{code(step.line.text) if step.line.text else line}"
         line += f" <small>{safe_html(step.line.place)}</small>"
-    who = "" if step.kind == "crash" else safe_html(step.source)
+    who = "" if step.kind == "crash" and is_swept else safe_html(step.source)
     return f"<li>{badge(step)}<b>{who}</b><div>{line}</div><div>{_effect(step, twin)}</div></li>"
 
 

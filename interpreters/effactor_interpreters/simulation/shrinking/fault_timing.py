@@ -269,11 +269,28 @@ class _FaultMover:
         if nearest is None:
             return
         fault = ("the last " if self._is_one_of_several else "the ") + FAULT_NOUNS[self._fault.kind]
-        event = _told_apart(by_moment[moments[nearest]], self._landmarks, self._model)
+        landmark = by_moment[moments[nearest]]
+        event = _told_apart(landmark, self._landmarks, self._model)
         text = f"if {fault} comes {side} {event}"
         if any(self._try_moment(each).has_failed for each in _spread(moments[nearest + 1 :])):
             text += f" (but not at every {'earlier' if side == 'before' else 'later'} moment)"
-        yield WindowEdge(text, self._try_moment(moments[nearest]).passing_token)
+        token = self._try_moment(moments[nearest]).passing_token
+        yield WindowEdge(text, token, self._failing_record(landmark), is_earlier=side == "before")
+
+    def _failing_record(self, landmark: _Landmark) -> int:
+        """Return the number of *landmark*'s record in the failing run, or 0 if it is not there."""
+        text = landmark.describe()
+        in_model = [each for each in self._landmarks if each.describe() == text]
+        in_failing = [
+            each for each in _landmarks(self._failing, self._fault) if each.describe() == text
+        ]
+        if landmark.step <= self._moment:
+            # Up to the fault, the two runs take the same steps.
+            return next((each.record.step for each in in_failing if each.step == landmark.step), 0)
+        later_in_model = (each for each in in_model if each.step > self._moment)
+        later_in_failing = (each for each in in_failing if each.step > self._moment)
+        twins = zip(later_in_model, later_in_failing, strict=False)
+        return next((twin.record.step for each, twin in twins if each is landmark), 0)
 
 
 def _first_true(moments: Sequence[int], passes: Callable[[int], bool]) -> int | None:
