@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import threading
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Never
 
@@ -20,6 +21,7 @@ from effactor import (
     free_ask,
     free_sleep,
     handler,
+    pool,
     pure,
 )
 from effactor.actors import stash, unstash_all
@@ -209,6 +211,23 @@ async def test_an_actor_without_handlers_is_told_to_mark_its_methods(system: Act
 
     with pytest.raises(TypeError, match=r"Unmarked has no handler; put @actormethod .* add, take$"):
         await system.spawn(Unmarked)
+
+
+@in_one_world
+async def test_a_def_hook_is_reason_enough_for_an_own_thread(system: ActorSystem) -> None:
+    on_loop: list[bool] = []
+    loop_thread = threading.get_ident()
+
+    class Server(Actor[Never], dispatcher="thread"):
+        @override
+        def on_started(self) -> None:
+            on_loop.append(threading.get_ident() == loop_thread)
+
+    await system.spawn(Server)
+    await system.spawn(pool(Server, 1))
+    assert on_loop == [False, False]
+    with pytest.raises(TypeError, match="Server has no handler"):
+        await system.spawn(Server, concurrency=2)  # its hooks would run on the event loop
 
 
 @in_one_world

@@ -239,9 +239,10 @@ def _configure_cell(cell: ConfiguredCell, how: Props, factory: object) -> Config
     """Configure a new cell with the spawn options in *how*."""
     configuration = Configuration(how)
     configuration.policy = policy_of(cell, cell.actor.stop_policy())
-    if how.dispatcher:
-        configuration.dispatcher = dispatchers_of(cell.system).find(how.dispatcher, cell)
     limit = 1 if how.concurrency is None else how.concurrency
+    if how.dispatcher:
+        dispatchers = dispatchers_of(cell.system)
+        configuration.dispatcher = dispatchers.find(how.dispatcher, cell, overlaps=limit != 1)
     is_pool = isinstance(cell.actor, PoolFront) and isinstance(factory, Pool)
     if is_pool:
         pool = cast("Pool[Any]", factory)

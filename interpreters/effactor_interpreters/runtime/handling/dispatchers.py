@@ -33,7 +33,7 @@ from effactor.actors._spawn_options import DEFAULT, Props
 from effactor_interpreters.runtime.handling.daemon_threads import DaemonThreads
 from effactor_interpreters.runtime.state.hosts import Hosts, Placement
 from effactor_interpreters.runtime.state.parts import Part
-from effactor_interpreters.runtime.state.thread_turn import ThreadTurn
+from effactor_interpreters.runtime.state.thread_turn import ThreadTurn, is_def_hook
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -48,6 +48,8 @@ PROCESS: Final = "process"
 
 FREE_THREAD: Final = "free_thread"
 """The key in `ActorSystem(dispatchers=...)` that configures the pool for `free_thread`."""
+
+_HOOKS: Final = ("on_started", "on_stopped", "on_pre_restart", "on_restart")
 
 
 class Dispatcher:
@@ -268,8 +270,11 @@ class Dispatchers(Part):
             self.placements[name] = hosts._placement(system)
         return self.placements[name].proxy_factory(factory, check)  # pyright: ignore[reportUnknownArgumentType]
 
-    def find(self, name: str, cell: Cell) -> Dispatcher | None:
-        """Return the thread pool called *name*, or None if *name* refers to host processes."""
+    def find(self, name: str, cell: Cell, *, overlaps: bool = False) -> Dispatcher | None:
+        """Return the thread pool called *name*, or None if *name* refers to host processes.
+
+        *overlaps* says that the actor handles several messages at a time.
+        """
         kind = type(cell.actor).__name__
         if name in self.hosts:
             is_placed = type(cell.actor) is PoolFront or hasattr(cell.actor, "__effactor_placed__")
@@ -291,8 +296,14 @@ class Dispatchers(Part):
         may_block = getattr(cell.actor, "__effactor_may_block__", False)  # agents set this flag
         if behavior.plain or has_def_catch_all or may_block:
             return dispatcher
-        if not behavior.handled and behavior.catch_all is None:
-            methods = _public_methods(type(cell.actor))
+        methods = _public_methods(type(cell.actor))
+        has_handler = bool(behavior.handled) or behavior.catch_all is not None
+        has_def_hook = any(is_def_hook(getattr(cell.actor, hook), hook) for hook in _HOOKS)
+        runs_hook = has_def_hook and self._gives_own_threads(name) and not overlaps
+        # Public methods without any handler are more likely to lack their decorator.
+        if runs_hook and (has_handler or not methods):
+            return dispatcher
+        if not has_handler:
             examples = f", such as {', '.join(methods)}" if methods else ""
             raise TypeError(
                 f"spawn: {kind} has no handler; put @actormethod above each method that others "
@@ -310,9 +321,12 @@ class Dispatchers(Part):
         Raises:
             RuntimeError: If the thread cannot be started.
         """
-        is_replaced = THREAD in self.hosts or self._thread_pools[THREAD] is not self._default_pool
-        if name == THREAD and not is_replaced:
+        if self._gives_own_threads(name):
             cell.extras.own_thread = OwnThread(cell)
+
+    def _gives_own_threads(self, name: str) -> bool:
+        is_replaced = THREAD in self.hosts or self._thread_pools[THREAD] is not self._default_pool
+        return name == THREAD and not is_replaced
 
     def use_daemon_threads(self) -> None:
         """Prepare the shared pools for a shutdown that runs while the process exits."""

@@ -24,10 +24,12 @@ from concurrent.futures import Future
 from contextlib import suppress
 from contextvars import Context, ContextVar, copy_context
 from functools import partial, wraps
+from inspect import iscoroutinefunction
 from threading import get_ident
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, ParamSpec, TypeVar, final
 
 from effactor._internal.quoting import text_of
+from effactor.actors._actor import Actor
 from effactor.actors._errors import ActorStopped
 from effactor_interpreters.fibers.context_variables import UNSET, Carried, using_values
 from effactor_interpreters.runtime.state.replies import Reply, settle
@@ -277,3 +279,9 @@ def also_in_threads(function: Callable[P, A]) -> Callable[P, A]:
         return turn.call(partial(function, *args, **kwargs))
 
     return from_anywhere
+
+
+def is_def_hook(hook: object, name: str) -> bool:
+    """Return whether an actor has written its hook called *name* as a `def`, which may block."""
+    is_default = getattr(hook, "__func__", None) is getattr(Actor, name)
+    return not is_default and not iscoroutinefunction(hook)
