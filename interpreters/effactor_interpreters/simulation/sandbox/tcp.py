@@ -307,8 +307,8 @@ class MemorySocket(SimulatedSocket):
         self._backlog = self._backlog or []
 
     def accept(self) -> tuple[socket.socket, Any]:
-        self._check(errno.EINVAL if self._backlog is None else 0)
         self._block_thread("accept", EVENT_READ)
+        self._check(errno.EINVAL if self._backlog is None else 0)
         if not self._backlog:
             raise self._would_block("accept")
         accepted: MemorySocket = self._backlog.pop(0)
@@ -492,8 +492,19 @@ class MemorySocket(SimulatedSocket):
         return super().getpeername()
 
     def shutdown(self, how: int, /) -> None:
-        self.getpeername()
-        self._shut_down(how)
+        if self._backlog is None:
+            self.getpeername()
+            self._shut_down(how)
+        elif how != socket.SHUT_WR:
+            # Linux stops listening. Servers use that to wake a thread that waits in `accept`.
+            self._stop_listening()
+            self.poll()
+
+    def _stop_listening(self) -> None:
+        for waiting in self._backlog or ():
+            waiting.setsockopt(SOL_SOCKET, socket.SO_LINGER, _NO_LINGER)
+            waiting.close()
+        self._backlog = None
 
     def _shut_down(self, how: int) -> None:
         self._can_receive &= how == socket.SHUT_WR
@@ -549,9 +560,7 @@ class MemorySocket(SimulatedSocket):
             # Keep `poll` from scheduling events for this closing socket.
             self._is_expecting = True
             self._hang_up(peer, under_way=self._in_flight if self._is_held() else 0)
-        for waiting in self._backlog or ():
-            waiting.setsockopt(SOL_SOCKET, socket.SO_LINGER, _NO_LINGER)
-            waiting.close()
+        self._stop_listening()
         self._fd = -1
 
     # ------------------------------------------------------------ sending and receiving
@@ -606,10 +615,21 @@ class MemorySocket(SimulatedSocket):
             self.owner = sender
             self._network.ownership.add_node(sender)
 
-    def recv(self, size: int, flags: int = 0, /) -> bytes:
-        self._check()
-        if flags & ~socket.MSG_PEEK:
-            raise escape("socket.recv with flags other than MSG_PEEK")
+    def _take(self, size: int, flags: int) -> tuple[bytes, None]:
+        is_peek = bool(flags & socket.MSG_PEEK)
+        data = self._read(size, is_peek=is_peek)
+        # With a timeout, the socket is non-blocking for the kernel, which then ignores this flag.
+        if flags & socket.MSG_WAITALL and self._timeout is None:
+            if is_peek:
+                raise escape("socket.recv with both MSG_PEEK and MSG_WAITALL")
+            while data and len(data) < size:
+                self._block_thread("recv", EVENT_READ)
+                if self._is_at_end() and not self._readable():
+                    break  # leave a pending error to the next call
+                data += self._read(size - len(data), is_peek=False)
+        return data, None
+
+    def _read(self, size: int, *, is_peek: bool) -> bytes:
         if size:
             self._block_thread("recv", EVENT_READ)
         if size and not self._readable():
@@ -622,7 +642,7 @@ class MemorySocket(SimulatedSocket):
             self._check(0 if self._is_connected() else errno.ENOTCONN)
             return b""
         data = bytes(self._unread[: min(size, self._readable())])
-        if not flags:
+        if not is_peek:
             del self._unread[: len(data)]
         for end in (self._peer() or self, self):
             end.poll()

@@ -17,6 +17,7 @@ from __future__ import annotations
 
 import errno
 import socket
+import struct
 from collections import deque
 from dataclasses import dataclass, field
 from functools import partial
@@ -34,7 +35,7 @@ from effactor_interpreters.simulation.events.packets import (
 from effactor_interpreters.simulation.sandbox.body_frames import USES_CONNECTION
 from effactor_interpreters.simulation.sandbox.escapes import escape
 from effactor_interpreters.simulation.sandbox.io_of_bodies import refuse_in_body
-from effactor_interpreters.simulation.sandbox.sockets import MAPPED, SimulatedSocket
+from effactor_interpreters.simulation.sandbox.sockets import MAPPED, PACKET_INFO, SimulatedSocket
 from effactor_interpreters.simulation.world.ownership import path_of_owner
 
 if TYPE_CHECKING:
@@ -43,6 +44,10 @@ if TYPE_CHECKING:
 
 _MAX_SIZE_4: Final = 65_507
 _MAX_SIZE_6: Final = 65_527
+
+_ERROR_QUEUE: Final[int] = getattr(socket, "MSG_ERRQUEUE", 0)
+_WANTS_PACKET_INFO: Final = (socket.IPPROTO_IPV6, getattr(socket, "IPV6_RECVPKTINFO", -1))
+_LOOPBACK_INTERFACE: Final = 1
 
 _JOINS_GROUP: Final = {
     (socket.IPPROTO_IP, socket.IP_ADD_MEMBERSHIP),
@@ -79,7 +84,8 @@ class _Route:
             self._expect_first()
 
     def _receiver(self) -> DatagramSocket | None:
-        for each in self.network.sockets.values():
+        # Of several sockets that share an address by `SO_REUSEADDR`, the newest gets the datagram.
+        for each in reversed(list(self.network.sockets.values())):
             if isinstance(each, DatagramSocket) and each.takes(self.origin, self.address):
                 return each
         return None
@@ -131,9 +137,11 @@ class DatagramSocket(SimulatedSocket):
         super().__init__(family, type, proto, fileno)
         self._received: deque[_Received] = deque()
         self._routes: dict[Any, _Route] = {}
+        self._has_shut_down = False
 
     def ready(self) -> int:
-        return EVENT_READ * bool(self._received) | EVENT_WRITE
+        is_woken = self._has_shut_down and self._timeout is None
+        return EVENT_READ * (bool(self._received) or is_woken) | EVENT_WRITE
 
     def takes(self, origin: Any, address: Any) -> bool:
         """Return whether this socket gets a datagram from *origin* to *address*."""
@@ -170,7 +178,9 @@ class DatagramSocket(SimulatedSocket):
     def listen(self, _backlog: int = 0, /) -> None:
         self._check(errno.EOPNOTSUPP)
 
-    def shutdown(self, _how: int, /) -> None:
+    def shutdown(self, how: int, /) -> None:
+        # Linux wakes a thread that waits in `recvfrom`, even if it then raises `ENOTCONN`.
+        self._has_shut_down |= how != socket.SHUT_WR
         self.getpeername()
 
     def setsockopt(self, level: int, option: int, value: Any, *more: Any) -> None:
@@ -210,20 +220,21 @@ class DatagramSocket(SimulatedSocket):
                 "bind a socket to that host first, send to 127.0.0.1, or use a fake in the test",
             )
 
-    def recvfrom(self, size: int, flags: int = 0, /) -> tuple[bytes, Any]:
-        self._check()
-        if flags & ~socket.MSG_PEEK:
-            raise escape("socket.recvfrom with flags other than MSG_PEEK")
+    def _take(self, size: int, flags: int) -> tuple[bytes, Any]:
         self._block_thread("recvfrom", EVENT_READ)
         if not self._received:
+            if self._has_shut_down and self._timeout is None:
+                return b"", None
             raise self._would_block("recvfrom")
-        first = self._received[0] if flags else self._received.popleft()
+        first = self._received[0] if flags & socket.MSG_PEEK else self._received.popleft()
         return first.data[:size], first.origin
 
-    def recv(self, size: int, flags: int = 0, /) -> bytes:
-        return self.recvfrom(size, flags)[0]
-
-    def recvfrom_into(self, buffer: Any, nbytes: int = 0, flags: int = 0) -> tuple[int, Any]:
-        data, origin = self.recvfrom(nbytes or memoryview(buffer).nbytes, flags)
-        memoryview(buffer).cast("B")[: len(data)] = data
-        return len(data), origin
+    def recvmsg(self, size: int, _ancillary_size: int = 0, flags: int = 0, /) -> Any:
+        # Without ICMP, the queue of errors is always empty.
+        self._check(errno.EAGAIN if flags & _ERROR_QUEUE else 0)
+        data, origin = self.recvfrom(_MAX_SIZE_6, flags)
+        ancillary: list[tuple[int, int, bytes]] = []
+        if origin is not None and self._options.get(_WANTS_PACKET_INFO):
+            host = ip_address(self._origin_for(origin)[0])
+            ancillary.append((*PACKET_INFO, struct.pack("16sI", host.packed, _LOOPBACK_INTERFACE)))
+        return data[:size], ancillary, socket.MSG_TRUNC if len(data) > size else 0, origin
