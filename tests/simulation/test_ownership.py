@@ -307,6 +307,18 @@ def test_each_kind_of_actor_owns_what_its_handlers_start(kind: str) -> None:
     passes(scenario, schedules=1)
 
 
+def test_a_crash_spares_an_actor_whose_name_only_begins_alike() -> None:
+    async def scenario(sim: Simulation) -> None:
+        first = await sim.system.spawn(Node, "node1")
+        tenth = await sim.system.spawn(Node, "node10")
+        fired = asyncio.Event()
+        await inside(tenth, partial(asyncio.get_running_loop().call_later, 5, fired.set))
+        sim.crash(first)
+        await fired.wait()
+
+    passes(scenario)
+
+
 def test_a_restart_by_the_supervisor_leaves_the_work_running() -> None:
     async def scenario(sim: Simulation) -> None:
         ticks = Ticks()
