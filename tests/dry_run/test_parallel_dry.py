@@ -14,7 +14,6 @@ import pytest
 
 from effactor import (
     ActorRef,
-    Died,
     Do,
     Effect,
     FailedWith,
@@ -35,7 +34,7 @@ from effactor import (
     traverse,
     zip_,
 )
-from effactor.errors import BranchesFailed, Deadlock, Timeout
+from effactor.errors import BranchesFailed, Deadlock, NoInterpreter, Timeout
 from effactor.interpreters import dry_run, step
 from effactor.programs import Exit, Quorum, Sleep, first_success, never
 
@@ -197,9 +196,9 @@ def test_run_free_lets_a_busy_branch_wait_for_another() -> None:
     assert turns > 100
 
 
-def test_an_operation_that_run_free_cannot_perform_is_the_defect_of_its_branch() -> None:
-    [outcome] = run_free(gather([free_sleep(1)], mode="collect"))
-    assert isinstance(outcome, Died)
+def test_an_operation_that_run_free_cannot_perform_ends_the_whole_run() -> None:
+    with pytest.raises(NoInterpreter):
+        run_free(gather([free_sleep(1)], mode="collect"))
     assert run_free(gather([free_sleep(1)]), {Sleep: lambda _: "slept"}) == ["slept"]
 
 

@@ -148,5 +148,5 @@ async def test_a_task_that_outlives_its_system_does_not_move_to_the_next() -> No
 
 
 def test_another_thread_is_told_what_to_write() -> None:
-    with pytest.raises(RuntimeError, match="run_coroutine_threadsafe"):
+    with pytest.raises(RuntimeError, match=r"system\.block_on\(ref\.ask"):
         ADA.tell_threadsafe("count")

@@ -33,7 +33,7 @@ def test_the_gate_runs_each_topic() -> None:
 
 def test_the_gate_runs_each_command() -> None:
     started = {command.split()[0] for command in ALL_COMMANDS}
-    assert modules_with("ArgumentParser(") == started
+    assert modules_with("ArgumentParser(") | modules_with("__main__ import main") == started
 
 
 @pytest.mark.parametrize("folder", COMMANDS)

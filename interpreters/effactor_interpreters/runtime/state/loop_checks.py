@@ -17,8 +17,9 @@ def wrong_thread_or_loop_error(who: str, what: str = "") -> RuntimeError:
     return RuntimeError(
         f"{where}{who} runs on another event loop; in this thread, call "
         "ref.tell_threadsafe(message) or ref.ask_threadsafe(message), and "
-        "system.block_on(coroutine) for everything else; a handler or hook in a thread can also "
-        "return a program or become an `async def`, and either runs on the event loop"
+        "system.block_on(coroutine) or asyncio.run_coroutine_threadsafe(coroutine, loop) for "
+        "everything else; a handler or hook in a thread can also return a program or become an "
+        "`async def`, and either runs on the event loop"
     )
 
 
