@@ -86,8 +86,8 @@ def application() -> int:
         system.block_on(counter.ask(Counter.add("tea")))
     assert system.block_on(virtual(Counter, "ada").ask(Counter.add("9"))) == 9
     total = system.block_on(system.run_free(free_ask(counter, Counter.add("4"))))
-    system.block_on(system.shutdown())
-    system.block_on(system.shutdown())
+    system.block_on(system.shutdown(timeout=None))
+    system.block_on(system.shutdown(timeout=None))
     with pytest.raises(ActorStopped):
         system.block_on(counter.ask(Counter.add("1")))
     return total
