@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from itertools import count
+from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any
 
 import anyio
@@ -15,6 +16,7 @@ from effactor import Actor, ActorRef, Do, free_ask, free_stop, free_tell, handle
 from effactor.errors import AskFailed, AskTimeout, EscapedEffect, Livelock
 from effactor.faults import Faults
 from effactor.interpreters import Simulation, SimulationFailure, explore
+from effactor_interpreters.simulation.faults.events import names_of_faults
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -71,6 +73,20 @@ def test_a_restart_by_a_fault_is_what_a_run_that_passes_lacks() -> None:
 
     failure = failure_of(scenario, faults=Faults(restart=True))
     assert failure._details.passing[0] == "without the restart of counter"
+
+
+def test_equal_faults_are_counted() -> None:
+    def names(*faults: tuple[str, str]) -> list[str]:
+        events: list[Any] = [
+            SimpleNamespace(fault=SimpleNamespace(kind=kind, target=path), about=None)
+            for kind, path in faults
+        ]
+        return names_of_faults(events)
+
+    a, b = ("restart", "/a"), ("restart", "/b")
+    assert names(a, b, a) == ["the 2 restarts of a", "the restart of b"]
+    assert names(("crash", "/a"), ("crash", "/a")) == ["the 2 crashes of a"]
+    assert names(("reset", "x:80"), ("reset", "x:80"))[0].endswith(" (2 times)")
 
 
 @pytest.mark.search

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import gzip
 import json
 import pickle
 import random
@@ -19,7 +20,7 @@ from simulation.test_fault_reports import DIARY, assert_window_is_true, failure_
 
 from effactor import Actor, ActorStopped
 from effactor.faults import Faults
-from effactor.interpreters import replay, simulate
+from effactor.interpreters import explore, replay, simulate
 from effactor_interpreters.simulation.events.packet_words import readable_words
 
 if TYPE_CHECKING:
@@ -45,6 +46,9 @@ ADDRESS = ("127.0.0.1", 7000)
         (b'{"user": "ann", "password": "hunter2"}', "user ann password ..."),
         (b"\x17\x03\x03\x00\x20" + b"looks like words", "encrypted data"),
         (zlib.compress(random.Random(0).randbytes(180)), ""),
+        (b"A\0\0\0" + zlib.compress(pickle.dumps({"reset": False, "success": True}, 2), 3), ""),
+        (gzip.compress(b"stored as it is", 0, mtime=0), ""),
+        (b"\x82\xa5index\x01\xa4term\x02", "index term"),
         (b"word " * 40, "word " * 11 + "wo..."),
         (b"", ""),
     ],
@@ -239,6 +243,54 @@ def test_a_port_that_another_actor_holds_gets_no_such_note(node: type[Actor[Any]
     report = failure_of(scenario).explain()
     assert "already in use" in report
     assert "on_stopped" not in report
+
+
+class Patient(Actor[Any]):
+    """Tries to listen until it succeeds, and hides the errors."""
+
+    async def on_started(self) -> None:
+        self.task = asyncio.create_task(self.listen())
+
+    async def listen(self) -> None:
+        while True:
+            with suppress(OSError):
+                self.listener = socket.create_server(ADDRESS)
+                return
+            await asyncio.sleep(1)
+
+
+@pytest.mark.parametrize("is_freed", [False, True])
+def test_a_port_that_a_node_never_gets_is_named(is_freed: bool) -> None:
+    async def scenario(sim: Simulation) -> None:
+        first = await sim.system.spawn(FragileListener, "first")
+        await sim.system.spawn(Patient, "second")
+        await asyncio.sleep(2)
+        if is_freed:
+            sim.actor(first).listener.close()
+        for _ in range(1000):
+            await asyncio.sleep(1)
+
+    failure = explore(scenario, schedules=1, max_steps=100).failure
+    report = " ".join(str(failure).split())
+    assert "Livelock" in report
+    assert ("127.0.0.1:7000: address already in use" in report) is not is_freed
+    assert ("need different ports" in report) is not is_freed
+
+
+@pytest.mark.parametrize("host", ["127.0.0.1", ""])
+@pytest.mark.parametrize("listens_first", [False, True])
+def test_an_address_that_had_a_listener_gets_no_note(host: str, listens_first: bool) -> None:
+    async def scenario() -> None:
+        if listens_first:
+            socket.create_server((host, 7000)).close()
+        for port in (7000, 7001):
+            with pytest.raises(ConnectionRefusedError):
+                await asyncio.open_connection("127.0.0.1", port)
+        if not listens_first:
+            socket.create_server((host, 7000)).close()
+        raise LookupError
+
+    assert "listened at 127.0.0.1:7001, and" in " ".join(str(failure_of(scenario)).split())
 
 
 def test_words_that_do_not_fit_on_their_arrow_stand_in_the_margin() -> None:

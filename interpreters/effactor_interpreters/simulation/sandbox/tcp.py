@@ -305,6 +305,7 @@ class MemorySocket(SimulatedSocket):
         self._check()
         self._take_address(self._name)
         self._backlog = self._backlog or []
+        self._network.record_listening(self._name)
 
     def accept(self) -> tuple[socket.socket, Any]:
         self._block_thread("accept", EVENT_READ)
@@ -383,7 +384,7 @@ class MemorySocket(SimulatedSocket):
                 return _OWN_TIMEOUT if seconds < _CONNECT_SECONDS else errno.ETIMEDOUT
         listener = self._listener_at(address)
         if listener is None and lead_outside is None:
-            network.refused[self._server] = None
+            network.refused[self._server] = address
             has_no_file = isinstance(address, str) and not access(address, 0)
             return errno.ENOENT if has_no_file else errno.ECONNREFUSED
         if network.fault("refuse", self._server, "") is not None:

@@ -137,16 +137,24 @@ def listen(world: SimulatedWorld) -> None:
 
 
 def remarks(world: SimulatedWorld) -> list[str]:
-    """Return notes about servers and refused connections, for a failed run's report."""
+    """Return notes about servers and refused addresses, for a failed run's report."""
     network = world.loop().network
-    if network is None or not network.refused:
+    if network is None:
         return world.connections.remarks()
-    remark = (
-        f"Nothing in the simulation listened at {', '.join(network.refused)}, and no packet leaves "
-        "it: name a real Postgres or Redis in servers=[url], or start a server inside of the test, "
-        "as with asyncio.start_server(handler, host, port)."
-    )
-    return [remark, *world.connections.remarks()]
+    notes: list[str] = []
+    if in_use := dict.fromkeys(network.in_use.values()):
+        notes.append(
+            f"A socket could not bind to {', '.join(in_use)}: address already in use. All nodes "
+            "share one host, so they need different ports."
+        )
+    refused = network.refused.items()
+    if unserved := [label for label, address in refused if not network.has_had_listener(address)]:
+        notes.append(
+            f"Nothing in the simulation listened at {', '.join(unserved)}, and no packet leaves "
+            "it: name a real Postgres or Redis in servers=[url], or start a server inside of the "
+            "test, as with asyncio.start_server(handler, host, port)."
+        )
+    return [*notes, *world.connections.remarks()]
 
 
 def _server_for(
