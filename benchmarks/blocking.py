@@ -17,7 +17,7 @@ from effactor import ActorSystem
 
 TOPIC = "blocking"
 
-ASK_BASELINE: Final[float | None] = None
+ASK_BASELINE: Final = 1.4
 ACTORS: Final = 3_000
 MAX_BYTES: Final = 30_000
 
