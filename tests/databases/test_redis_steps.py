@@ -298,7 +298,7 @@ def test_a_failure_names_the_random_numbers_of_the_server_and_shows_no_secret(
 
     run = simulate(scenario, servers=[url])
     assert run.error is not None
-    assert "other random numbers of Redis (SPOP)" in run.error.__notes__[0]
+    assert "other random numbers of Redis (SPOP)" in "\n".join(run.error.__notes__)
     assert "failed: ERR" in told(run)
     assert "open-sesame" not in run.trace._to_text()
     assert "hidden-value" not in run.trace._to_text()

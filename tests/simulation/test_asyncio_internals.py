@@ -25,6 +25,7 @@ NOT_OF_ASYNCIO = {"_getframe", "_exit"}
 """Names of `sys` and `os` that asyncio's source has too."""
 
 OF_OTHER_OBJECTS = {
+    "library_sets.py": {"_asyncio"},  # the name of a module, which it only compares
     "locks.py": {"_lock", "_waiters"},  # of `threading.Condition`
     "started_threads.py": {"_handle"},  # of `threading.Thread`
     # Of the pools of asyncpg and redis-py.

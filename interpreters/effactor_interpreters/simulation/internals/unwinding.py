@@ -70,8 +70,8 @@ def _interrupt(suspended: Any) -> bool:
     """Raise `GeneratorExit` where *suspended* waits. Return False if it waits again."""
     try:
         suspended.throw(GeneratorExit)
-    except KeyboardInterrupt:
-        raise
+    except (KeyboardInterrupt, SystemExit):
+        raise  # these would end the process in production too
     except BaseException:  # even `pytest.fail` must not keep the other coroutines from ending
         return True
     return False
