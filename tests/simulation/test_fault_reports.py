@@ -6,10 +6,11 @@ The actors keep a diary, so the oracle does not depend on how the simulator coun
 from __future__ import annotations
 
 import re
+from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Any
 
 import pytest
-import yaml
+from cronsim import CronSim
 
 from effactor import Actor, ActorRef, free_tell
 from effactor.errors import AskFailed
@@ -346,16 +347,16 @@ def test_with_a_fault_the_line_of_the_library_is_named_too() -> None:
         lamp = sim.spawn(Lamp, "lamp")
         sim.run(free_tell(lamp, "on"))
         sim.settle()
-        yaml.safe_load("{}" if sim.actor(lamp).is_on else "{")
+        CronSim("* * * * *" if sim.actor(lamp).is_on else "*", datetime.now(UTC))
 
     failure = failure_of(scenario, faults=Faults(restart=True))
-    lines = r"raised:  test_fault_reports.py:\d+: yaml.safe_load.*\n {11}yaml/parser.py:\d+: raise "
+    lines = r"raised:  test_fault_reports.py:\d+: CronSim.*\n {11}cronsim/cronsim.py:\d+: raise "
     assert re.search(lines, failure.explain(1000))
-    assert "<li>yaml/parser.py:" in failure.html()
+    assert "<li>cronsim/cronsim.py:" in failure.html()
 
 
 def test_without_faults_and_nodes_only_the_line_of_the_user_is_named() -> None:
     def scenario(sim: Simulation) -> None:
-        yaml.safe_load("{")
+        CronSim("*", datetime.now(UTC))
 
-    assert "yaml/parser.py" not in failure_of(scenario).explain()
+    assert "cronsim/cronsim.py" not in failure_of(scenario).explain()
