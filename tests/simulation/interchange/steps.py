@@ -532,6 +532,10 @@ class Stop(Step):
 
     @override
     def call(self, stage: Stage, name: str) -> object:
+        if threading.current_thread() is not stage.loop_thread:
+            # The thread would wait for the event loop, which waits for a paced thread. The
+            # generator of blocking actors stops actors from real threads.
+            return "left out"
         return stage.refs[self.to].stop_nowait(self.mode)
 
 
