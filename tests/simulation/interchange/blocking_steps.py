@@ -73,6 +73,10 @@ class BlockingStage(Stage):
         self._threads: dict[str, threading.Thread] = {}
         self._owners: dict[threading.Thread, str] = {}
 
+    @override
+    def may_wait_for_loop(self) -> bool:
+        return True  # our threads run freely
+
     def performer_of(self, step_name: str) -> Performer:
         return self.performers[step_name.rpartition(".")[0]]
 

@@ -108,6 +108,10 @@ class Stage:
             case _:
                 self.note(name, "interrupted")
 
+    def may_wait_for_loop(self) -> bool:
+        """Return False in a paced thread, because the event loop is waiting for that thread."""
+        return threading.current_thread() is self.loop_thread
+
     def end(self) -> None:
         self._history.append(END)
         self.has_ended = True
@@ -532,9 +536,7 @@ class Stop(Step):
 
     @override
     def call(self, stage: Stage, name: str) -> object:
-        if threading.current_thread() is not stage.loop_thread:
-            # The thread would wait for the event loop, which waits for a paced thread. The
-            # generator of blocking actors stops actors from real threads.
+        if not stage.may_wait_for_loop():
             return "left out"
         return stage.refs[self.to].stop_nowait(self.mode)
 
