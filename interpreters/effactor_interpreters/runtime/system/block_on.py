@@ -31,7 +31,6 @@ from typing import TYPE_CHECKING, TypeVar, final
 from typing_extensions import override
 
 from effactor._internal.quoting import quoted
-from effactor.programs._exits import Died, Succeeded
 from effactor.programs._structure import is_program
 from effactor_interpreters.fibers.context_variables import using_values
 from effactor_interpreters.runtime.handling.dispatchers import dispatchers_of
@@ -44,11 +43,14 @@ from effactor_interpreters.runtime.system.loop_thread import (
     call_on_loop,
     is_in_simulation,
     is_on_a_loop,
+    outcome_of,
+    result_of,
 )
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
+    from effactor.programs._exits import Died, Succeeded
     from effactor_interpreters.runtime.state.system import System
 
 A = TypeVar("A")
@@ -74,9 +76,10 @@ def block_on(
         run_in_test = system.world.runner_of_test()
         if run_in_test is not None:
             if system.loop is None:
-                _result_of(run_in_test(_outcome_within(system, start)))
-            outcome: Succeeded[A] | Died = run_in_test(_outcome_within(system, lambda: work))
-            return _result_of(outcome)
+                result_of(run_in_test(outcome_of(lambda: _within(system, start))))
+            awaiting = outcome_of(lambda: _within(system, lambda: work))
+            outcome: Succeeded[A] | Died = run_in_test(awaiting)
+            return result_of(outcome)
         if is_on_a_loop():
             raise RuntimeError(
                 "block_on: this thread runs an event loop, and waiting here would freeze it; write "
@@ -147,30 +150,15 @@ def _await_in_task(system: System, function: Callable[[], Awaitable[A]]) -> A:
             "and cannot run while the thread waits; write loop.run_until_complete(...), or start "
             "the system with block_on too"
         )
-    call = partial(call_on_loop, loop, partial(_outcome_within, system, function))
+    call = partial(call_on_loop, loop, partial(_within, system, function))
     context = context_outside_of_turn()  # the caller may be a handler of another system
-    return _result_of(call() if context is None else context.run(call))
+    return call() if context is None else context.run(call)
 
 
-async def _outcome_within(
-    system: System, function: Callable[[], Awaitable[A]]
-) -> Succeeded[A] | Died:
-    """Await the result of *function*, as inside of `async with system`.
-
-    Even `SystemExit` is returned as a value. It is meant for the caller, and would otherwise end
-    the event loop.
-    """
-    try:
-        with using_values({ENTERED_SYSTEM: system, OWNING_SYSTEMS: (system,)}):
-            return Succeeded(await function())
-    except (Exception, SystemExit, KeyboardInterrupt) as error:
-        return Died(error)
-
-
-def _result_of(outcome: Succeeded[A] | Died) -> A:
-    if isinstance(outcome, Died):
-        raise outcome.defect
-    return outcome.value
+async def _within(system: System, function: Callable[[], Awaitable[A]]) -> A:
+    """Await the result of *function*, as inside of `async with system`."""
+    with using_values({ENTERED_SYSTEM: system, OWNING_SYSTEMS: (system,)}):
+        return await function()
 
 
 @final
@@ -199,11 +187,11 @@ class OwnLoop(Part):
                 )
             if self._thread is None:
                 self._thread = LoopThread()
-            _result_of(self._thread.call(partial(self._start_on_loop, start, shut_down)))
+            self._thread.call(partial(self._start_on_loop, start, shut_down))
 
     async def _start_on_loop(
         self, start: Callable[[], Awaitable[object]], shut_down: Callable[[], Awaitable[object]]
-    ) -> Succeeded[object] | Died:
+    ) -> None:
         system = self._system
         if not system.world.is_simulated:  # a simulation ends its systems itself
             dispatchers_of(system).use_daemon_threads()
@@ -212,7 +200,7 @@ class OwnLoop(Part):
             # end the thread of a store, or delete a temporary folder.
             self._at_exit = partial(self._shut_down_at_exit, shut_down)
             atexit.register(self._at_exit)
-        return await _outcome_within(system, start)
+        await _within(system, start)
 
     def _shut_down_at_exit(self, shut_down: Callable[[], Awaitable[object]]) -> None:
         if not self._system.is_forked:

@@ -175,10 +175,7 @@ def call_on_loop(
         if not loop.is_closed():
             loop.call_soon_threadsafe(call.cancel)
         raise
-    outcome = future.result()
-    if isinstance(outcome, Died):
-        raise outcome.defect
-    return outcome.value
+    return result_of(future.result())
 
 
 @final
@@ -197,7 +194,7 @@ class _CancellableCall:
             raise asyncio.CancelledError
         self._task = asyncio.current_task()
         try:
-            return await _outcome_of(function)
+            return await outcome_of(function)
         finally:
             self._task = None  # the traceback of an error refers to us, and the task to the error
 
@@ -207,19 +204,24 @@ class _CancellableCall:
             self._task.cancel()
 
 
-async def _outcome_of(function: Callable[[], Awaitable[A]]) -> Succeeded[A] | Died:
+async def outcome_of(function: Callable[[], Awaitable[A]]) -> Succeeded[A] | Died:
     """Await *function*, and return its result or exception as a value.
 
-    If we raised the exception, asyncio would replace some types, such as `TimeoutError`, while
-    passing it between futures.
-
-    This wrapping can be removed once asyncio's `_convert_future_exc` keeps the original exception:
+    If we raised the exception, `SystemExit` would end the event loop, although it is meant for the
+    caller. And asyncio's `_convert_future_exc` would replace some types, such as `TimeoutError`:
     https://github.com/python/cpython/blob/v3.11.17/Lib/asyncio/futures.py
     """
     try:
         return Succeeded(await function())
-    except Exception as error:
+    except (Exception, SystemExit, KeyboardInterrupt) as error:
         return Died(error)
+
+
+def result_of(outcome: Succeeded[A] | Died) -> A:
+    """Return the result that `outcome_of` has wrapped, or raise its exception."""
+    if isinstance(outcome, Died):
+        raise outcome.defect
+    return outcome.value
 
 
 def _stopper_of(loop: asyncio.AbstractEventLoop) -> Callable[[], None]:
