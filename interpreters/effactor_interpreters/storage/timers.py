@@ -12,6 +12,8 @@ Invariants:
   from being applied twice.
 * The timers of one actor are claimed one at a time, the earliest first. So they ring in order after
   a downtime, and one actor's backlog does not delay other actors.
+* Due times are on the database's clock. The clock of a process only measures how much of a delay
+  has passed before the commit.
 * As in outbox.py, a transaction locks a channel's row before it changes the entry.
 """
 
@@ -33,8 +35,14 @@ _ID: Final = re.compile(r"timer-(\w{8})-(\w{0,16})-(\w{32})")
 
 _SET_CHANNEL: Final = """
     INSERT INTO effactor_channels (sender, receiver, needs, holder, expires, length)
-    VALUES ($1, $2, $3, '', $4, 1)
-    ON CONFLICT (sender, receiver) DO UPDATE SET needs = $3, holder = '', expires = $4, crashes = 0
+    VALUES ($1, $2, $3, '', {CLOCK $4} + $5, 1)
+    ON CONFLICT (sender, receiver) DO UPDATE
+    SET needs = $3, holder = '', expires = excluded.expires, crashes = 0
+    RETURNING expires
+"""
+_MOVE_CHANNEL: Final = """
+    UPDATE effactor_channels SET needs = $3, holder = '', expires = $4, crashes = 0
+    WHERE sender = $1 AND receiver = $2
 """
 _DELETE_ENTRY: Final = "DELETE FROM effactor_outbox WHERE sender = $1 AND receiver = $2"
 _REFRESH_CHANNEL: Final = """
@@ -94,7 +102,10 @@ def _checksum(path: str) -> str:
 
 
 class NewTimer(NamedTuple):
-    """A timer to store. *due* is a Unix time; *needs* and *body* are as in a `NewEntry`."""
+    """A timer to store.
+
+    *due* is a Unix time on the clock of this process. *needs* and *body* are as in a `NewEntry`.
+    """
 
     name: str
     due: float
@@ -112,8 +123,11 @@ class CancelledTimer(NamedTuple):
 TimerChange: TypeAlias = NewTimer | CancelledTimer
 
 
-def apply(actor: str, version: int, change: TimerChange) -> Transaction[None]:
-    """Set or cancel a timer, in the commit that gives the *actor* this *version*."""
+def apply(actor: str, version: int, change: TimerChange, now: float) -> Transaction[None]:
+    """Set or cancel a timer, in the commit that gives the *actor* this *version*.
+
+    *now* is the Unix time on the clock of this process.
+    """
     channel = (actor, outbox.TIMER_PREFIX + as_key(change.name))
     if isinstance(change, CancelledTimer):
         yield from execute(outbox.DELETE_CHANNEL, *channel)
@@ -128,9 +142,9 @@ def apply(actor: str, version: int, change: TimerChange) -> Transaction[None]:
             yield from execute(_REFRESH_EQUAL_ENTRY, *channel, any_tick, change.needs, change.body)
         ):
             return
-    yield from execute(_SET_CHANNEL, *channel, change.needs, change.due)
+    [[due]] = yield from execute(_SET_CHANNEL, *channel, change.needs, now, change.due - now)
     yield from execute(_DELETE_ENTRY, *channel)
-    entry = (version, 0, change.id.text, change.due, change.needs, change.body)
+    entry = (version, 0, change.id.text, due, change.needs, change.body)
     yield from execute(outbox.ADD_ENTRY, *channel, *entry)
 
 
@@ -149,7 +163,7 @@ def schedule_next_tick(
     key = (channel.sender, channel.receiver)
     yield from execute(outbox.LOCK_CHANNEL, *key)
     for [needs] in (yield from execute(_MOVE_TO_NEXT_TICK, *key, delivered, next_id, due)):
-        yield from execute(_SET_CHANNEL, *key, needs, due)
+        yield from execute(_MOVE_CHANNEL, *key, needs, due)
 
 
 def last_due() -> Transaction[float | None]:
