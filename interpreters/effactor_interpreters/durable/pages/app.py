@@ -35,7 +35,7 @@ from effactor_interpreters.durable.pages.limits import read_limits
 from effactor_interpreters.durable.pages.one_run import EVENTS_PER_PAGE, NoSuchRun, read_run
 from effactor_interpreters.durable.pages.queries import PAGE_SIZE
 from effactor_interpreters.durable.pages.rendering import address, render, style_sheet
-from effactor_interpreters.durable.pages.replicas import read_replicas
+from effactor_interpreters.durable.pages.replicas import has_workflows, read_replicas
 from effactor_interpreters.durable.pages.rounds import read_failed_rounds
 from effactor_interpreters.durable.pages.run_list import STATES, RunKey, RunSelection
 from effactor_interpreters.durable.pages.schedules import SEARCHED_RUNS, read_schedules
@@ -161,6 +161,7 @@ class RunsApp:
             template_name=template,
             database=path if is_url(path) else PurePath(path).name,
             replicas=await read_replicas(self._database),
+            has_workflows=await has_workflows(self._database),
             now=self._engine.now(),
             **values,
         )
@@ -249,13 +250,16 @@ class RunsApp:
         kind = request.query_params.get("name") or next(iter(kinds), "")
         prefix = request.query_params.get("id", "")
         after = request.query_params.get("after", "")
-        actors = await stored_actors.read_actors(database, kind, prefix, after)
+        now = self._engine.now()
+        actors = await stored_actors.read_actors(database, kind, prefix, after, now)
+        without_state = await stored_actors.read_held_without_state(database, prefix, now)
         return await self._page(
             "actors",
             kinds=kinds,
             kind=kind,
             prefix=prefix,
             actors=actors[:PAGE_SIZE],
+            without_state=without_state,
             has_more=len(actors) > PAGE_SIZE,
         )
 

@@ -17,6 +17,10 @@ _READ_REPLICAS: Final = """
         programs, only_programs
     FROM effactor_replicas ORDER BY name
 """
+# A client can start runs before the first worker has stored the name of the service.
+_READ_SERVICE_AND_FIRST_RUN: Final = """
+    SELECT (SELECT min(name) FROM effactor_service), (SELECT min(id) FROM effactor_runs)
+"""
 
 
 class ListedReplica(NamedTuple):
@@ -44,6 +48,13 @@ async def read_replicas(database: Database) -> list[ListedReplica]:
         is_living = database.has_owner()
         return [each._replace(is_living=is_living, lease_left=None) for each in replicas]
     return replicas
+
+
+async def has_workflows(database: Database) -> bool:
+    """Return whether the database needs a worker. It does not if its service has only actors."""
+    [[service, first_run]] = await select(database, _READ_SERVICE_AND_FIRST_RUN)
+    # The name of a service is empty if its `Durable` has no workflows.
+    return bool(service) or first_run is not None
 
 
 def _replica_of(row: Row) -> ListedReplica:

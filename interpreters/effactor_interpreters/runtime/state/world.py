@@ -80,7 +80,7 @@ class Time(Protocol):
 
 
 class RandomSource(Protocol):
-    """Random numbers and ids. The simulator derives them all from its seed."""
+    """Random numbers and ids. In the simulator, they depend only on its seed."""
 
     @property
     def random(self) -> Random:
@@ -97,6 +97,10 @@ class RandomSource(Protocol):
 
     def secret(self) -> str:
         """Generate 32 hexadecimal digits that no id and no random number of a program reveals."""
+        ...
+
+    def process_name(self) -> str:
+        """Return a text by which an operator can find this process. It need not be unique."""
         ...
 
 
