@@ -234,6 +234,8 @@ def of_actors() -> dict[str, Transaction[Any]]:
         "release channel": outbox.release(channel, progress, NOW),
         "renew channels": outbox.renew(["ada"], NOW),
         "poll channels": outbox.first_expiries(["ada"], NOW),
+        "age of the outbox": outbox.due_age(NOW),
+        "age of an outbox in which nothing is due": outbox.due_age(0),
         "claim channels": outbox.claim(LEASE, "mail", NOW, ["ada"], 5),
     }
 

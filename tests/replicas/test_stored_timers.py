@@ -93,6 +93,23 @@ async def test_a_timer_is_replaced_or_cancelled_from_another_replica(
 
 
 @on_each_store
+async def test_the_age_of_the_outbox_is_that_of_its_oldest_due_entry(
+    first: ActorSystem, second: ActorSystem
+) -> None:
+    async def age_in_days() -> int:
+        [reading] = await outbox_of(system_of(second)).gauge("effactor.outbox.due.age")
+        return round(reading.value / DAY)
+
+    for days in 1, 2, 3:
+        await first.ask(ADA, once(days * DAY, "ring", str(days)))
+    assert await age_in_days() == 0
+    await query(first, "UPDATE effactor_outbox SET at = at - $1", 5.0 * DAY)
+    assert await age_in_days() == 4
+    await query(first, "UPDATE effactor_outbox SET state = 'set_aside' WHERE receiver = 'timer 1'")
+    assert await age_in_days() == 3
+
+
+@on_each_store
 async def test_equal_timers_without_a_name_each_ring(
     first: ActorSystem, second: ActorSystem
 ) -> None:
