@@ -1,0 +1,242 @@
+"""The guide's script that moves a store to Postgres loses nothing, and does no harm."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import os
+import shlex
+import shutil
+import sqlite3
+import subprocess
+import sys
+from contextlib import closing
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, Final
+
+import psycopg
+import pytest
+from fragments import blocks, file_of
+from lives import Book, Note, ticking
+from sessions import ENVIRONMENT
+from waiting import TIMEOUT
+
+from effactor import ActorSystem, virtual
+from effactor.errors import StoreFailed
+from effactor_interpreters.storage.schema import table_names
+
+if TYPE_CHECKING:
+    pass
+
+pytestmark = pytest.mark.process
+
+PAGE: Final = "production/move-to-postgres.md"
+SCRIPT: Final = "scripts/move_to_postgres.py"
+TABLES: Final = [name.removeprefix("effactor_") for name in table_names()]
+CREATE_OWN_TABLE: Final = "CREATE TABLE reservations (item text)"
+
+
+def run_shop(folder: Path, life: str, store: str, own_database: str) -> dict[str, Any]:
+    shop = Path(__file__).with_name("moving_shop.py")
+    printed = subprocess.check_output(
+        [sys.executable, shop, life, store, own_database],
+        cwd=folder,
+        env={**os.environ, **ENVIRONMENT, "PYTHONPATH": os.pathsep.join(sys.path)},
+        timeout=TIMEOUT,
+    )
+    return dict(json.loads(printed))
+
+
+@pytest.fixture(scope="module")
+def killed_shop(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """The files that the service has left, and what it has observed."""
+    folder = tmp_path_factory.mktemp("killed")
+    on_file(folder / "own.db", CREATE_OWN_TABLE)
+    observed = run_shop(folder, "before", "shop.db", "sqlite:///own.db")
+    (folder / "observed.json").write_text(json.dumps(observed), encoding="utf-8")
+    return folder
+
+
+@pytest.fixture
+def shop(killed_shop: Path, tmp_path: Path) -> Path:
+    """A copy of those files."""
+    return Path(shutil.copytree(killed_shop, tmp_path / "shop"))
+
+
+def move(folder: Path, url: str, script: str | None = None) -> str:
+    """Run the command of the guide, and return its error, which is empty if it has succeeded."""
+    (folder / SCRIPT).parent.mkdir(exist_ok=True)
+    (folder / SCRIPT).write_text(script or file_of(PAGE, SCRIPT), encoding="utf-8")
+    [command] = blocks(PAGE, "sh")
+    _python, *arguments, _url = shlex.split(command)
+    ended = subprocess.run(
+        [sys.executable, *arguments, url],
+        cwd=folder,
+        capture_output=True,
+        text=True,
+        timeout=TIMEOUT,
+        check=False,
+    )
+    assert bool(ended.returncode) == bool(ended.stderr)
+    return ended.stderr
+
+
+def on_file(file: Path, sql: str) -> list[Any]:
+    with closing(sqlite3.connect(file)) as connection, connection:
+        return connection.execute(sql).fetchall()
+
+
+def on_server(url: str, sql: Any, *values: object) -> list[Any]:
+    with psycopg.connect(url) as connection:
+        cursor = connection.execute(sql, values)
+        return cursor.fetchall() if cursor.description else []
+
+
+def rows_of_file(file: Path) -> dict[str, set[Any]]:
+    return {name: set(on_file(file, f"SELECT * FROM {name}")) for name in TABLES}  # noqa: S608
+
+
+def rows_of_server(url: str) -> dict[str, set[Any]]:
+    query = "SELECT * FROM effactor.effactor_{}"
+    return {name: set(on_server(url, query.format(name))) for name in TABLES}
+
+
+def note(store: str | Path, text: str) -> int:
+    """Add a note to a persistent actor, and return how many notes it has."""
+
+    async def ask() -> int:
+        async with ActorSystem(store=store):
+            return await virtual(Book, "b").ask(Note(text))
+
+    return asyncio.run(ask())
+
+
+def test_each_row_arrives_but_that_of_the_dead_worker(shop: Path, postgres_url: str) -> None:
+    assert move(shop, postgres_url) == ""
+    before = rows_of_file(shop / "shop.db.moved")
+    assert {name for name in TABLES if not before[name]} <= {"marks", "requests", "terminations"}
+    assert rows_of_server(postgres_url) == before | {"replicas": set()}
+
+
+@pytest.mark.parametrize("moves_own_tables", [False, True])
+def test_a_killed_service_continues_on_postgres_and_does_all_its_work_once(
+    shop: Path, postgres_url: str, *, moves_own_tables: bool
+) -> None:
+    before = json.loads((shop / "observed.json").read_text(encoding="utf-8"))
+    assert before["is_charged"]
+    assert move(shop, postgres_url) == ""
+    own_database = "sqlite:///own.db"
+    if moves_own_tables:
+        own_database = postgres_url.replace("postgresql", "postgresql+psycopg", 1)
+        on_server(postgres_url, CREATE_OWN_TABLE)
+        [record] = on_file(shop / "own.db", "SELECT * FROM effactor_transactions")
+        insert = "INSERT INTO effactor.effactor_transactions VALUES (%s, %s, %s, %s, %s, %s)"
+        on_server(postgres_url, insert, *record)
+
+    assert run_shop(shop, "after", postgres_url, own_database) == {
+        "key": before["key"],
+        "results": ["Oslo", "first", "sent", "sent", "sent"],
+        "repeated deposit": 100,
+        "balances": [90, 10, 5],
+    }
+    assert on_file(shop / "own.db", "SELECT * FROM reservations") == [("tea",)]
+    if moves_own_tables:
+        assert on_server(postgres_url, "SELECT * FROM reservations") == []
+
+
+def test_new_rows_are_numbered_after_the_copied_rows(shop: Path, postgres_url: str) -> None:
+    assert move(shop, postgres_url) == ""
+    serial_columns = on_server(
+        postgres_url,
+        "SELECT table_name, column_name FROM information_schema.columns WHERE is_identity = 'YES'",
+    )
+    assert serial_columns
+    for table, column in serial_columns:
+        is_after = f"nextval(pg_get_serial_sequence(%s, %s)) > coalesce(max({column}), 0)"
+        query = f"SELECT {is_after} FROM effactor.{table}"  # noqa: S608
+        assert on_server(postgres_url, query, f"effactor.{table}", column) == [(True,)], table
+
+
+def test_actors_alone_move_into_a_schema_and_the_old_setting_then_fails(
+    tmp_path: Path, postgres_url: str
+) -> None:
+    file = tmp_path / "shop.db"
+    url = f"{postgres_url}?sslmode=prefer&schema=my-shop"
+    note(file, "first")
+    assert move(tmp_path, url) == ""
+    assert note(url, "second") == 2
+    with pytest.raises(StoreFailed, match="not a file of effactor"):
+        note(file, "with the old setting")
+    assert "was moved before" in move(tmp_path, f"{postgres_url}?schema=again")
+
+    (tmp_path / "shop.db.moved").replace(file)
+    assert note(file, "after going back") == 2
+
+
+def test_it_refuses_while_a_process_has_the_file_open(tmp_path: Path, postgres_url: str) -> None:
+    async def serve() -> None:
+        async with ActorSystem(store=tmp_path / "shop.db"):
+            await virtual(Book, "b").ask(Note("first"))
+            refusal = await ticking(asyncio.to_thread(move, tmp_path, postgres_url))
+            assert "stop all processes" in refusal
+            assert await virtual(Book, "b").ask(Note("second")) == 2
+
+    asyncio.run(serve())
+    assert move(tmp_path, postgres_url) == ""
+    assert note(postgres_url, "third") == 3
+
+
+def test_it_refuses_tables_that_a_service_has_used(shop: Path, postgres_url: str) -> None:
+    note(postgres_url, "too early")
+    on_postgres = rows_of_server(postgres_url)
+    in_file = rows_of_file(shop / "shop.db")
+    assert "already has rows" in move(shop, postgres_url)
+    assert rows_of_server(postgres_url) == on_postgres
+    assert rows_of_file(shop / "shop.db") == in_file
+
+
+def test_a_row_that_postgres_rejects_leaves_no_other_row_there(
+    shop: Path, postgres_url: str
+) -> None:
+    on_file(shop / "shop.db", "UPDATE channels SET crashes = 'damaged'")
+    assert move(shop, postgres_url) != ""
+    assert not any(rows_of_server(postgres_url).values())
+
+    assert note(shop / "shop.db", "the service continues on the file") == 1
+    on_file(shop / "shop.db", "UPDATE channels SET crashes = 0")
+    assert move(shop, postgres_url) == ""
+
+
+def test_it_refuses_a_file_of_another_release(shop: Path, postgres_url: str) -> None:
+    on_file(shop / "shop.db", "INSERT INTO migrations VALUES (9999, 1)")
+    assert "different releases" in move(shop, postgres_url)
+    assert not any(rows_of_server(postgres_url).values())
+
+
+def test_it_refuses_another_schema_for_unfinished_runs(shop: Path, postgres_url: str) -> None:
+    assert "unfinished runs" in move(shop, f"{postgres_url}?schema=shop")
+    assert on_server(postgres_url, "SELECT FROM pg_namespace WHERE nspname = 'shop'") == []
+
+
+def test_without_that_check_runs_move_to_a_schema_if_the_records_stay_in_sqlite(
+    shop: Path, postgres_url: str
+) -> None:
+    url = f"{postgres_url}?schema=shop"
+    without_check = file_of(PAGE, SCRIPT).replace("unfinished.fetchone()", "False")
+    assert move(shop, url, without_check) == ""
+    assert run_shop(shop, "after", url, "sqlite:///own.db")["balances"] == [90, 10, 5]
+    assert on_file(shop / "own.db", "SELECT * FROM reservations") == [("tea",)]
+
+
+def test_it_creates_no_missing_file_and_changes_no_foreign_file(
+    tmp_path: Path, postgres_url: str
+) -> None:
+    file = tmp_path / "shop.db"
+    assert move(tmp_path, postgres_url) != ""
+    assert not file.exists()
+
+    on_file(file, "PRAGMA journal_mode = WAL")
+    on_file(file, CREATE_OWN_TABLE)
+    content = file.read_bytes()
+    assert move(tmp_path, postgres_url) != ""
+    assert file.read_bytes() == content
