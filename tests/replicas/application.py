@@ -13,12 +13,13 @@ from contextlib import asynccontextmanager
 from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
-from typing import TypeAlias
+from typing import Final, TypeAlias
 
 from replicas.history import (
     Answered,
     Asked,
     Began,
+    Deleted,
     Effect,
     Ended,
     Event,
@@ -41,6 +42,9 @@ from effactor import (
     handler,
     virtual,
 )
+
+ARCHIVE: Final = "archive"
+"""The actor that hears of each deletion, and gets no other writes."""
 
 
 class RefusedError(Exception):
@@ -101,7 +105,12 @@ class CancelTimer:
     times: int = 1
 
 
-Step: TypeAlias = Ask | Tell | CallOutside | WaitForFile | SetTimer | CancelTimer
+@dataclass(frozen=True)
+class DeleteState:
+    """Delete the actor's state and timers. A job has at most one such step, and a read has none."""
+
+
+Step: TypeAlias = Ask | Tell | CallOutside | WaitForFile | SetTimer | CancelTimer | DeleteState
 
 
 def _now() -> float:
@@ -192,6 +201,11 @@ class Ledger(Actor[Job], persistent="oracle-ledger"):
                 if list(self.jobs_by_run.values()).count(job.name) >= step.times:
                     self.context.cancel_timer(step.name)
                     self.replica.record(TimerCancelled(run, step.name))
+            case DeleteState():
+                self.context.delete_state()
+                witness = _sent_by(run, Job("deleted", "write"))
+                await self.replica.send(Tell(ARCHIVE, witness), run)
+                self.replica.record(Deleted(run, tuple(self.jobs_by_run), witness.name))
 
 
 def _sent_by(run: str, job: Job) -> Job:

@@ -5,6 +5,10 @@ history ends with a read of each actor, after all work has ended. That *final lo
 in which the writes can have happened, and a reply's length is its position in that order. So we can
 decide linearizability without a search. A run is *applied* if it is in the final log.
 
+A deletion ends a *life* of its actor, and the next life begins with an empty log. The witnesses of
+the deletions show which of them were committed, and in which order. The final log is then the logs
+of all lives, joined. Only an empty reply fits several lives, and we give it the earliest possible.
+
 One rule is stricter than linearizability, which lets a write whose sender has timed out take effect
 at any later time. We demand that a run is visible to each ask that is sent after the run began, or
 else is never applied. Otherwise a slow charge could land behind the refund that found nothing.
@@ -18,12 +22,14 @@ from __future__ import annotations
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 from enum import Enum
+from itertools import chain
 from typing import Final, NamedTuple, TypeVar
 
 from replicas.history import (
     Answered,
     Asked,
     Began,
+    Deleted,
     Ended,
     Event,
     Killed,
@@ -51,17 +57,25 @@ class Wrong(Enum):
     UNSENT = "a message was applied that was refused, or that no committed run had sent"
     REPLY = "a reply does not belong to its message, or differs from its first reply"
     UNDONE = "a reply showed a state that was later undone"
+    UNDELETED = "a run has found a state that was deleted"
     STALE = "a message was ordered before a reply that had arrived before it was sent"
     LATE = "a run was applied behind a later message, or began after its sender had given up"
     REORDERED = "the tells from one actor to another were applied in another order"
     TIMER_LOST = "a stored timer did not ring"
-    TIMER_UNSET = "a timer rang that was replaced, cancelled, spent or never stored"
+    TIMER_UNSET = "a timer rang that was replaced, cancelled, deleted, spent or never stored"
     TIMER_EARLY = "a timer rang before its time"
 
 
 class Violation(NamedTuple):
     wrong: Wrong
     event: Event
+
+
+class _Life(NamedTuple):
+    """The *log* of an actor between two deletions. *start* counts the writes of earlier lives."""
+
+    start: int
+    log: tuple[str, ...]
 
 
 def violations(history: Sequence[Event], *, has_faults: bool, has_cycles: bool) -> list[Violation]:
@@ -72,6 +86,7 @@ def violations(history: Sequence[Event], *, has_faults: bool, has_cycles: bool) 
         *checker.check_real_time_order(),
         *checker.check_senders_wait(),
         *checker.check_applied_runs(),
+        *checker.check_deletions(),
         *checker.check_tells(),
         *checker.check_timers(),
     ]
@@ -101,19 +116,39 @@ class _Checker:
         self._asks = {ask.call: ask for ask in events_of(Asked, history)}
         self._runs = {run.run: run for run in events_of(Began, history)}
         self._timers = {timer.message: timer for timer in events_of(TimerSet, history)}
-        self._final_logs: dict[str, tuple[str, ...]] = {}
+        last_logs: dict[str, tuple[str, ...]] = {}
         self._first_replies: dict[str, Reply] = {}
         for answer in events_of(Answered, history):
             ask = self._asks[answer.call]
-            self._final_logs[ask.actor] = answer.reply.log
+            last_logs[ask.actor] = answer.reply.log
             self._first_replies.setdefault(ask.message, answer.reply)
-        # For each applied run, the length of its actor's log after it.
-        self._positions = {
-            run: position
-            for log in self._final_logs.values()
-            for position, run in enumerate(log, start=1)
-        }
-        self._applied = [self._runs[run] for log in self._final_logs.values() for run in log]
+        self._deletions = self._committed_deletions(last_logs)
+        self._lives = {actor: self._lives_of(actor, log) for actor, log in last_logs.items()}
+        # For each applied run, the length of its actor's final log after it.
+        self._positions: dict[str, int] = {}
+        self._applied: list[Began] = []
+        for life in chain.from_iterable(self._lives.values()):
+            for position, run in enumerate(life.log, start=life.start + 1):
+                self._positions[run] = position
+                self._applied.append(self._runs[run])
+
+    def _committed_deletions(self, last_logs: dict[str, tuple[str, ...]]) -> list[Deleted]:
+        by_witness = {each.witness: each for each in events_of(Deleted, self._history)}
+        messages = [self._runs[run].message for log in last_logs.values() for run in log]
+        return [by_witness[message] for message in messages if message in by_witness]
+
+    def _lives_of(self, actor: str, last_log: tuple[str, ...]) -> list[_Life]:
+        deleted = [each.log for each in self._deletions if self._runs[each.run].actor == actor]
+        lives: list[_Life] = []
+        start = 0
+        for log in [*deleted, last_log]:
+            lives.append(_Life(start, log))
+            start += len(log)
+        return lives
+
+    def _lives_that_fit(self, reply: Reply) -> list[_Life]:
+        lives = self._lives[self._runs[reply.run].actor]
+        return [life for life in lives if reply.log == life.log[: len(reply.log)]]
 
     def _delivery(self, run: Began) -> str:
         """Name what must be handled once: the run's message, or one tick of a periodic timer."""
@@ -179,29 +214,45 @@ class _Checker:
                 yield Violation(Wrong.REPLY, answer)
             elif run.effect == "write" and run.run not in self._positions:
                 yield Violation(Wrong.LOST, answer)
-            elif reply.log != self._final_logs[ask.actor][: len(reply.log)]:
+            elif not self._lives_that_fit(reply):
                 yield Violation(Wrong.UNDONE, answer)
 
     def check_real_time_order(self) -> Iterator[Violation]:
-        # For each message, how many writes come before it in the order of its actor.
-        preceding = {message: len(reply.log) for message, reply in self._first_replies.items()}
-        preceding |= {run.message: self._positions[run.run] - 1 for run in self._applied}
+        writes = {run.message: self._positions[run.run] for run in self._applied}
+        unsent = {*writes, *self._first_replies}
+        starts: Counter[str] = Counter()  # for each message, the start of its reply's life
         # For each actor, the greatest position so far of a reply, and of a run that has begun.
         shown: Counter[str] = Counter()
         begun: Counter[str] = Counter()
         for event in self._history:
             if isinstance(event, Answered):
-                actor = self._asks[event.call].actor
-                shown[actor] = max(shown[actor], len(event.reply.log))
+                ask = self._asks[event.call]
+                actor = ask.actor
+                shown[actor] = max(shown[actor], starts[ask.message] + len(event.reply.log))
             elif isinstance(event, Began):
                 begun[event.actor] = max(begun[event.actor], self._positions.get(event.run, 0))
-            elif isinstance(event, Asked | Told) and event.message in preceding:
+            elif isinstance(event, Asked | Told) and event.message in unsent:
                 # Only the first call counts, because a repeated id gets the first reply.
-                position = preceding.pop(event.message)
-                if position < shown[event.actor]:
+                message = event.message
+                unsent.remove(message)
+                reply = self._first_replies.get(message)
+                if reply is not None:
+                    earliest = max(shown[event.actor], begun[event.actor])
+                    starts[message] = self._start_of_life(reply, earliest)
+                if message in writes:
+                    preceding = writes[message] - 1
+                else:
+                    preceding = starts[message] + len(self._first_replies[message].log)
+                if preceding < shown[event.actor]:
                     yield Violation(Wrong.STALE, event)
-                elif position < begun[event.actor]:
+                elif preceding < begun[event.actor]:
                     yield Violation(Wrong.LATE, event)
+
+    def _start_of_life(self, reply: Reply, earliest: int) -> int:
+        """Choose the first life that puts a reply at or after *earliest*, or else the last life."""
+        starts = [life.start for life in self._lives_that_fit(reply)]
+        late_enough = [start for start in starts if start + len(reply.log) >= earliest]
+        return min(late_enough, default=max(starts, default=0))
 
     def check_senders_wait(self) -> Iterator[Violation]:
         open_calls: Counter[str] = Counter()
@@ -229,6 +280,16 @@ class _Checker:
             if self._delivery(run) in delivered:
                 yield Violation(Wrong.TWICE, run)
             delivered.add(self._delivery(run))
+
+    def check_deletions(self) -> Iterator[Violation]:
+        """A deleted write is in no later life, and only the deleting run shows its own write."""
+        for run, count in Counter(self._applied).items():
+            if count > 1:
+                yield Violation(Wrong.UNDELETED, run)
+        deleting = {deletion.run for deletion in self._deletions}
+        for answer in events_of(Answered, self._history):
+            if deleting.intersection(answer.reply.log) - {answer.reply.run}:
+                yield Violation(Wrong.UNDELETED, answer)
 
     def check_turns(self) -> Iterator[Violation]:
         running: Counter[str] = Counter()
@@ -266,28 +327,37 @@ class _Checker:
         for event in self._history:
             if isinstance(event, TimerSet | TimerCancelled):
                 changes[event.run].append(event)
-        for actor, log in self._final_logs.items():
-            pending = self._timers_of_reads(actor)
-            for run in log:
-                timer = self._timers.get(self._runs[run].message)
-                if timer is not None and timer not in pending:
-                    yield Violation(Wrong.TIMER_UNSET, self._runs[run])
-                elif timer is not None and not timer.is_periodic:
-                    pending.remove(timer)
-                pending = _after(changes[run], pending)
-            # The last tick of a periodic timer cancels it, so no timer may remain.
+        for actor, lives in self._lives.items():
+            pending: list[TimerSet] = []
+            for life in lives:
+                pending = self._timers_of_reads(actor, life)  # no timer outlasts a deletion
+                for run in life.log:
+                    timer = self._timers.get(self._runs[run].message)
+                    if timer is not None and timer not in pending:
+                        yield Violation(Wrong.TIMER_UNSET, self._runs[run])
+                    elif timer is not None and not timer.is_periodic:
+                        pending.remove(timer)
+                    pending = _after(changes[run], pending)
+            # The last tick of a periodic timer cancels it, so no timer may remain. But the timer of
+            # a read that also fits an earlier life may have been deleted.
+            excused = [each for life in lives[:-1] for each in self._timers_of_reads(actor, life)]
             for timer in pending:
-                if self._is_committed(timer.run):
+                if self._is_committed(timer.run) and timer not in excused:
                     yield Violation(Wrong.TIMER_LOST, timer)
         yield from self._check_times_of_timers()
 
-    def _timers_of_reads(self, actor: str) -> list[TimerSet]:
-        """These timers have no names, so it does not matter where in the log they were set."""
+    def _timers_of_reads(self, actor: str, life: _Life) -> list[TimerSet]:
+        """Return the timers that reads may have set in one life of an actor.
+
+        These timers have no names, so it does not matter where in that life they were set.
+        """
         timers: list[TimerSet] = []
         for timer in self._timers.values():
             run = self._runs[timer.run]
             if run.actor == actor and run.effect == "read" and self._may_be_committed(run.run):
-                timers.append(timer)
+                reply = self._first_replies.get(run.message)
+                if reply is None or life in self._lives_that_fit(reply):
+                    timers.append(timer)
         return timers
 
     def _check_times_of_timers(self) -> Iterator[Violation]:

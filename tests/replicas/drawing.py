@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 from random import Random
 from typing import Final, Literal, TypeAlias
 
-from replicas.application import Ask, CallOutside, CancelTimer, Job, SetTimer, Step, Tell
+from replicas.application import Ask, CallOutside, CancelTimer, DeleteState, Job, SetTimer, Step, Tell
 from replicas.history import Effect
 
 REPLICAS: Final = range(3)
@@ -64,12 +64,15 @@ class _Drawing:
         self._numbers = itertools.count(1)
         self._actors = ("ada", "bob", "cat", "dan")[: self._random.randint(2, 4)]
         self._has_cycles = self._chance(0.4)
+        self._has_deletions = self._chance(0.7)
 
     def plan(self, kinds: Sequence[FaultKind]) -> Plan:
         bursts = [self._burst() for _ in range(self._random.randint(10, 20))]
         bursts += self._repetitions(bursts)
         bursts += self._contention()
         bursts += self._race_with_timer()
+        if self._has_deletions:
+            bursts += self._race_with_expiry()
         if self._has_cycles:
             bursts += self._cycle()
         faults: list[Fault] = []
@@ -140,6 +143,17 @@ class _Drawing:
             Burst(at + 0.1, self._random.choice(REPLICAS), (Ask(actor, changing),)),
         ]
 
+    def _race_with_expiry(self) -> list[Burst]:
+        """Let a timer delete an actor at the moment at which all replicas send it messages."""
+        at = self._time()
+        actor = self._random.choice(self._actors)
+        expiry = SetTimer(self._job("write", DeleteState()), 0.2, None)
+        setting = Ask(actor, self._job("write", expiry))
+        bursts = [Burst(at, self._random.choice(REPLICAS), (setting,))]
+        for replica in REPLICAS:
+            bursts.append(Burst(at + 0.2, replica, (self._ask(actor, 1), self._ask(actor, 1))))
+        return bursts
+
     def _cycle(self) -> list[Burst]:
         """Let two or three actors, each busy on another replica, ask each other in a ring."""
         at = self._time()
@@ -168,7 +182,10 @@ class _Drawing:
 
     def _job_for(self, actor: str, effect: Effect, depth: int) -> Job:
         count = self._random.choice([0, 0, 1, 1, 2, 3]) if depth else 0
-        return self._job(effect, *(self._step(actor, effect, depth) for _ in range(count)))
+        steps = [self._step(actor, effect, depth) for _ in range(count)]
+        if self._has_deletions and effect != "read" and self._chance(0.15):
+            steps.insert(self._random.randint(0, count), DeleteState())
+        return self._job(effect, *steps)
 
     def _step(self, actor: str, effect: Effect, depth: int) -> Step:
         kinds = ["outside", "outside", "ask", "ask", "tell", "timer"]
@@ -186,7 +203,9 @@ class _Drawing:
             seconds = self._random.choice([0, 0.1, 0.3, 1])
             return SetTimer(job, seconds, name if kind == "named timer" else None)
         if kind == "periodic timer":
-            tick = self._job("write", CallOutside(0.01), CancelTimer(name, times=3))
+            ends_by_deletion = self._has_deletions and self._chance(0.2)
+            end = DeleteState() if ends_by_deletion else CancelTimer(name, times=3)
+            tick = self._job("write", CallOutside(0.01), end)
             return SetTimer(tick, self._random.choice([0.1, 0.3]), name, is_periodic=True)
         if kind == "cancel":
             return CancelTimer(name)

@@ -20,7 +20,7 @@ Effect: TypeAlias = Literal["read", "write", "refuse"]
 
 @dataclass(frozen=True)
 class Reply:
-    """The run that has replied, and the actor's state after it: the runs of all writes so far."""
+    """The run that has replied, and the actor's log: the runs of its writes since any deletion."""
 
     run: str
     log: tuple[str, ...]
@@ -96,6 +96,19 @@ class TimerCancelled:
 
 
 @dataclass(frozen=True)
+class Deleted:
+    """A run has asked for the deletion of its actor's *log*, which ends with that run.
+
+    No later reply can show whether the run was committed. So it also tells the message *witness*
+    to an actor that is never deleted.
+    """
+
+    run: str
+    log: tuple[str, ...]
+    witness: str
+
+
+@dataclass(frozen=True)
 class Killed:
     """A replica is gone. The process that replaces it has another name."""
 
@@ -103,7 +116,7 @@ class Killed:
 
 
 Event: TypeAlias = (
-    Asked | Answered | Raised | Told | Began | Ended | TimerSet | TimerCancelled | Killed
+    Asked | Answered | Raised | Told | Began | Ended | TimerSet | TimerCancelled | Deleted | Killed
 )
 
 

@@ -11,6 +11,7 @@ from replicas.history import (
     Answered,
     Asked,
     Began,
+    Deleted,
     Effect,
     Ended,
     Event,
@@ -222,6 +223,78 @@ def test_a_periodic_timer_must_ring_once_in_each_period_until_it_is_cancelled() 
     assert wrongs([*history, begin("t2", at=6), *end], "a1 t1 t2") == {Wrong.TIMER_EARLY}
     same_tick = begin("t2", at=10, message_id="t1")
     assert wrongs([*history, same_tick, *end], "a1 t1 t2") == {Wrong.TWICE}
+
+
+def delete(run: str, log: str, *steps: Event) -> list[Event]:
+    """Return a committed deletion, and a read of the archive, which shows its witness."""
+    witness = run.upper()
+    reading = f"read {witness}"
+    deleted = Deleted(run, tuple(log.split()), witness)
+    return [
+        *write(run, log, Told(run, "archive", witness), deleted, *steps),
+        Began(witness, "r0", "archive", witness, witness, "write", 0),
+        Ended(witness),
+        Asked(reading, "r0", "archive", reading, 0),
+        Began(reading, "r0", "archive", reading, reading, "read", 0),
+        Ended(reading),
+        Answered(reading, Reply(reading, (witness,))),
+    ]
+
+
+def test_a_deletion_begins_a_new_log() -> None:
+    history = [*read("a1", ""), *write("b1", "b1"), *delete("d1", "b1 d1"), *read("e1", "")]
+    assert wrongs([*history, *write("f1", "f1")], "f1", has_faults=False) == set()
+
+
+def test_no_message_after_a_deletion_may_see_the_old_state() -> None:
+    history = [*write("a1", "a1"), *delete("d1", "a1 d1")]
+    assert wrongs([*history, *read("e1", "a1")], "") == {Wrong.STALE}
+    assert wrongs([*history, *read("e1", "a1 d1")], "") == {Wrong.UNDELETED}
+    assert Wrong.UNDELETED in wrongs([*history, *write("e1", "a1 e1")], "a1 e1")
+
+
+def test_a_deletion_must_not_erase_a_later_write() -> None:
+    assert wrongs([*delete("d1", "d1"), *write("e1", "e1")], "") == {Wrong.LOST}
+
+
+def test_a_state_must_not_be_gone_before_its_deletion() -> None:
+    history = [*write("a1", "a1"), *read("b1", ""), *delete("d1", "a1 d1")]
+    assert wrongs(history, "") == {Wrong.STALE}
+
+
+def test_a_deletion_that_is_not_committed_must_delete_nothing() -> None:
+    history = [*write("a1", "a1"), ask("d"), begin("d1", "refuse")]
+    history += [Deleted("d1", ("a1", "d1"), "D1"), Raised("d", "RefusedError", 0)]
+    assert wrongs(history, "a1") == set()
+    assert Wrong.LOST in wrongs(history, "")
+
+
+def test_a_message_must_not_be_applied_again_after_a_deletion() -> None:
+    history = [*write("a1", "a1"), *delete("d1", "a1 d1"), ask("a", "again"), *handle("a2")]
+    assert Wrong.TWICE in wrongs([*history, answer("a2", "a2", "again")], "a2")
+
+
+TIMER = TimerSet("b1", "t", None, 0)
+
+
+@pytest.mark.parametrize(
+    "history",
+    [
+        [*write("b1", "b1", TIMER), *delete("d1", "b1 d1")],
+        [*write("a1", "a1"), *read("b1", "a1", TIMER), *delete("d1", "a1 d1")],
+        delete("b1", "b1", TIMER),
+    ],
+    ids=["of a write", "of a read", "of the deleting run"],
+)
+def test_a_timer_must_not_outlast_a_deletion(history: list[Event]) -> None:
+    assert wrongs(history, "") == set()
+    assert wrongs([*history, *handle("t1")], "t1") == {Wrong.TIMER_UNSET}
+
+
+def test_a_timer_that_is_set_after_a_deletion_must_ring() -> None:
+    history = [*delete("d1", "d1"), *write("b1", "b1", TIMER)]
+    assert wrongs([*history, *handle("t1")], "b1 t1") == set()
+    assert wrongs(history, "b1") == {Wrong.TIMER_LOST}
 
 
 def test_a_wrong_history_fails_its_test_with_the_rule_and_the_event() -> None:

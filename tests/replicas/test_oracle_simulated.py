@@ -9,10 +9,11 @@ from typing import Final
 
 import pytest
 from effort import seeds
+from lease_rows import store_of
 from replicas.application import Ask, Replica, Tell, open_replica
 from replicas.checker import Wrong, events_of, violations
 from replicas.drawing import REPLICAS, Fault, FaultKind, draw_plan
-from replicas.history import Began, Event, Killed, Raised, TimerSet
+from replicas.history import Began, Deleted, Event, Killed, Raised, TimerSet
 from replicas.trial import run_trial
 
 from effactor.interpreters import Simulation, simulate
@@ -46,6 +47,8 @@ class SimulatedCluster:
         sender = self._replicas[replica]
         try:
             await asyncio.gather(*map(sender.send, requests))
+            # No reply is this old, so we prune only the rows of deleted actors.
+            await store_of(sender.system).prune(0)
         except Exception:
             if Killed(sender.name) not in self._history:
                 raise
@@ -88,11 +91,14 @@ def simulated_trial(seed: int, faults: Sequence[FaultKind]) -> list[Event]:
 def test_healthy_replicas_take_turns_and_handle_each_message_and_timer_once() -> None:
     errors: set[str] = set()
     rings: set[int] = set()
+    deletions = 0
     for seed in range(8):
         history = simulated_trial(seed, ())
         errors.update(raised.error for raised in events_of(Raised, history))
         handled = [run.message for run in events_of(Began, history)]
         rings.update(handled.count(timer.message) for timer in events_of(TimerSet, history))
+        deletions += len(events_of(Deleted, history))
+    assert deletions >= 20, "the plans lack deletions"
     assert errors == {"AskTimeout", "Deadlock", "RefusedError"}, "the plans have become too easy"
     assert rings >= {0, 1, 3}, "the plans lack cancelled, single or periodic timers"
 

@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Sequence
 from typing import Final, Protocol
 
-from replicas.application import Ask, Job, Tell
+from replicas.application import ARCHIVE, Ask, Job, Tell
 from replicas.checker import assert_is_right, events_of
 from replicas.drawing import REPLICAS, Burst, Fault, Plan
 from replicas.history import Answered, Event
@@ -44,7 +44,7 @@ async def run_trial(cluster: Cluster, plan: Plan, *, seconds: float) -> list[Eve
     try:
         async with asyncio.timeout(seconds):
             await asyncio.gather(*map(send, plan.bursts), *map(inject, plan.faults))
-            await read_final_logs(cluster, plan.actors)
+            await read_final_logs(cluster, (*plan.actors, ARCHIVE))
     finally:  # after a timeout, this names the asks that hang
         history = cluster.history()
         assert_is_right(history, has_faults=bool(plan.faults), has_cycles=plan.has_cycles)
