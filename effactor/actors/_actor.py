@@ -51,7 +51,7 @@ class ActorContext(Orchestration, Scheduling, Protocol):
     """The interface of `self.context`: information about an actor, and its operations.
 
     A handler or hook that runs in a thread can use the timers, `watch`, `unwatch`, `become`,
-    `unbecome` and `unstash_all` directly. For what it would await, it calls
+    `unbecome`, `unstash_all` and `delete_state` directly. For what it would await, it calls
     `self.context.system.block_on(...)`.
     """
 
@@ -158,6 +158,23 @@ class ActorContext(Orchestration, Scheduling, Protocol):
 
         Raises:
             RuntimeError: If no handler of this actor is running.
+        """
+        ...
+
+    def delete_state(self) -> None:
+        """Delete this persistent actor's state and timers, with the commit of the running handler.
+
+        The handler continues, and its reply and the messages that it tells are delivered as usual.
+        Its changes of the state are dropped, and so are its timers, even those that it sets after
+        this call. If the handler fails, nothing is deleted.
+
+        The next message, on any replica, finds a new actor: a copy restarts if the state is still
+        gone, and otherwise loads the new state. Saved ids and replies stay until they are pruned,
+        so a repeated message still counts once. To erase those too, use `ActorSystem.delete_state`.
+
+        Raises:
+            TypeError: If this actor is not persistent.
+            RuntimeError: Outside of this actor's handlers, as in `on_stopped`, or in a checkpoint.
         """
         ...
 

@@ -225,6 +225,7 @@ def of_actors() -> dict[str, Transaction[Any]]:
         "save actor": execute(store._SAVE_STATE, "actor 1", 1, "", "", "Account", "", NOW, 1),
         "prune empty rows": execute(store._PRUNE_EMPTY_ROWS, NOW, 5),
         "set timer": timers.apply("actor 1", 1, timer, NOW),
+        "cancel all timers": timers.cancel_all("actor 1"),
         "find timer": timers.is_set("actor 1", tick.text),
         "cancel timer": timers.apply("actor 1", 1, timers.CancelledTimer("poll"), NOW),
         "ids of actors": execute(store._IDS, "Account", "id 2", 5),

@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.system import System
 
 Send: TypeAlias = "Callable[[], AnyProgram | None]"
-"""A deferred send: it changes a timer, or returns the program that tells, publishes or starts."""
+"""A deferred send: it changes a timer, deletes the state, or returns the program that sends."""
 
 
 @final
@@ -95,6 +95,9 @@ class _SendsOfCall:
 
     def cancel_timer(self, name: str) -> None:
         self._pass_home(partial(_collect_at_home, methodcaller("cancel_timer", name)))
+
+    def delete_state(self) -> None:
+        self._pass_home(partial(_collect_at_home, methodcaller("delete_state")))
 
     def _pass_home(self, send: Send) -> None:
         self._link.put_item(self._call, "sends", send)

@@ -45,6 +45,12 @@ _MOVE_CHANNEL: Final = """
     WHERE sender = $1 AND receiver = $2
 """
 _DELETE_ENTRY: Final = "DELETE FROM effactor_outbox WHERE sender = $1 AND receiver = $2"
+# "!" follows the space that ends the prefix. Unlike LIKE, a range lets the index skip the messages.
+_OF_ACTOR: Final = (
+    f"sender = $1 AND receiver >= '{TIMER_PREFIX}' AND receiver < '{TIMER_PREFIX.rstrip()}!'"
+)
+_DELETE_ALL_CHANNELS: Final = f"DELETE FROM effactor_channels WHERE {_OF_ACTOR}"  # noqa: S608 - of constants
+_DELETE_ALL_ENTRIES: Final = f"DELETE FROM effactor_outbox WHERE {_OF_ACTOR}"  # noqa: S608 - of constants
 _REFRESH_CHANNEL: Final = """
     UPDATE effactor_channels SET needs = $3 WHERE sender = $1 AND receiver = $2
 """
@@ -146,6 +152,12 @@ def apply(actor: str, version: int, change: TimerChange, now: float) -> Transact
     yield from execute(_DELETE_ENTRY, *channel)
     entry = (version, 0, change.id.text, due, change.needs, change.body)
     yield from execute(outbox.ADD_ENTRY, *channel, *entry)
+
+
+def cancel_all(actor: str) -> Transaction[None]:
+    """Delete each timer of an actor, even if it is being delivered or was set aside."""
+    yield from execute(_DELETE_ALL_CHANNELS, actor)
+    yield from execute(_DELETE_ALL_ENTRIES, actor)
 
 
 def is_set(actor: str, message_id: str) -> Transaction[bool]:

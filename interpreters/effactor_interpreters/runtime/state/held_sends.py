@@ -60,6 +60,9 @@ class SendCollector(Protocol):
     def cancel_timer(self, name: str) -> None:
         """Delete a stored timer with the commit, if it exists."""
 
+    def delete_state(self) -> None:
+        """Delete the actor's state and all of its timers with the commit."""
+
 
 HELD_SENDS: Final[ContextVar[SendCollector | None]] = ContextVar("effactor_held", default=None)
 """The collector for the messages that the current handler sends. `holding_sends` sets it, and
@@ -89,6 +92,23 @@ def held_sends(system: System) -> SendCollector | None:
         return None
     actor = system.current_cell()
     return collector if actor is None or actor is collector.sender else None
+
+
+def sends_of_handler(where: str, cell: Cell, action: str) -> SendCollector:
+    """Return the collector of the persistent actor's running handler, for `context.<where>`.
+
+    Raise if no handler of *cell* is the caller. The error says that only handlers can do *action*.
+    """
+    sends = held_sends(cell.system)
+    if sends is None or sends.sender is not cell:
+        raise RuntimeError(
+            f"{where}: {cell.full_path} is persistent, so only its handlers can {action}, and not "
+            "a hook such as on_started, which runs on each replica, or a task that outlives its "
+            f"handler; move self.context.{where}(...) into the handler of a message, and send that "
+            "message: `await ref.ask(Start())`"
+        )
+    refuse_in_checkpoint(where)
+    return sends
 
 
 def try_hold(receiver: Cell, message: object, options: SendOptions | None) -> bool:

@@ -1,4 +1,4 @@
-"""`delete_state`: removes a persistent actor from its store.
+"""`ActorSystem.delete_state`: removes a persistent actor from its store.
 
 The deletion takes the actor's lease like any copy of the actor, so it need not start the actor. The
 copies learn of it at their next message.
@@ -55,9 +55,9 @@ async def delete_state(system: System, ref: ActorRef[Any]) -> None:
     caller = system.current_cell() if sends is None else sends.sender
     if caller is not None and caller.ref.path == ref.path:
         raise RuntimeError(
-            f"delete_state: {caller.full_path} cannot delete itself, because the deletion waits "
-            "for its handler; write `await janitor.tell(self.context.self_ref)`, and let that "
-            "actor call delete_state"
+            f"delete_state: {caller.full_path} cannot delete itself with system.delete_state, "
+            "which waits for its handler; write `self.context.delete_state()` in a handler, which "
+            "deletes the state and the timers with that handler's commit"
         )
     limit = leases.LONGEST_NESTED_WAIT
     try:
