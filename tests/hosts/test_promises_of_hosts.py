@@ -612,6 +612,26 @@ async def test_a_placed_persistent_actor_stores_its_timers_and_can_be_deleted(
     assert await account.ask(Add(1)) == 1
 
 
+@on_hosts
+async def test_a_placed_persistent_actor_can_delete_its_own_state(system: ActorSystem) -> None:
+    def delete(actor: Account) -> None:
+        actor.context.delete_state()
+        actor.context.every(86_400, Add(1), name="daily")
+
+    def delete_and_fail(actor: Account) -> None:
+        actor.context.delete_state()
+        raise OSError
+
+    account = await system.spawn(Account, "expiring")
+    await account.ask(Add(5))
+    with pytest.raises(OSError):  # noqa: PT011 - it has no text
+        await account.ask(Do(delete_and_fail))
+    assert await account.ask(Add(0)) == 5
+    await account.ask(Do(delete))
+    assert await query(system, "SELECT receiver FROM effactor_outbox") == []
+    assert await account.ask(Add(1)) == 1
+
+
 class Bank(Counter, persistent="bank"):
     pass
 

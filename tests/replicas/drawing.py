@@ -8,7 +8,16 @@ from dataclasses import dataclass, replace
 from random import Random
 from typing import Final, Literal, TypeAlias
 
-from replicas.application import Ask, CallOutside, CancelTimer, DeleteState, Job, SetTimer, Step, Tell
+from replicas.application import (
+    Ask,
+    CallOutside,
+    CancelTimer,
+    DeleteState,
+    Job,
+    SetTimer,
+    Step,
+    Tell,
+)
 from replicas.history import Effect
 
 REPLICAS: Final = range(3)

@@ -130,7 +130,7 @@ async def test_it_deletes_nothing_while_a_tell_is_undelivered() -> None:
 async def test_a_handler_can_delete_another_actor_but_never_hangs() -> None:
     async with replicas(1) as [system]:
         await system.ask(ADA, "old")
-        with pytest.raises(RuntimeError, match="diary/ada cannot delete itself"):
+        with pytest.raises(RuntimeError, match=r"ada cannot .*`self\.context\.delete_state\(\)`"):
             await system.ask(ADA, lambda _: system.delete_state(ADA))
         with pytest.raises(AskTimeout, match=r"within 30 s: it may be waiting for .*diary/bob"):
             await system.ask(ADA, lambda _: BOB.ask(lambda _: system.delete_state(ADA)))

@@ -5,11 +5,13 @@ from __future__ import annotations
 import asyncio
 import sys
 from dataclasses import dataclass, field
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 import pytest
 from common import between_messages
 from lease_rows import end_leases, query
+from waiting import eventually
 from worlds import WORLDS, marks_of
 
 from effactor import Actor, ActorRef, ActorSystem, Message, SendOptions, handler, virtual
@@ -244,6 +246,77 @@ async def test_a_stop_that_cannot_wait_for_the_commit_does_not_deny_the_delivery
     errors: list[Any] = await asyncio.gather(*replies, return_exceptions=True)
     desk.may_commit.set()
     assert [error.delivered for error in errors] == [True, True, True, False]
+
+
+# ---------------------------------------------------------------- deletions
+
+
+def delete(notes: Notes) -> str:
+    notes.context.delete_state()
+    return "".join(notes.notes)
+
+
+def set_timer(name: str) -> Add:
+    def then(notes: Notes) -> None:
+        notes.context.schedule_once(86_400, Add("!"), name=name)
+
+    return Add("", then)
+
+
+async def test_a_deletion_shares_the_commit_of_earlier_messages_but_not_of_later_ones(
+    system: ActorSystem, tmp_path: Path
+) -> None:
+    desk = await desk_in(system, tmp_path)
+    replies = desk.ask("a", "b", Add("c", delete), "d", Add("e", delete), "f", "g")
+    assert await outcomes(replies) == ["a", "ab", "abc", "d", "de", "f", "fg"]
+    assert desk.commits[0] == 3
+    assert await system.ask(virtual(Notes, "n"), Add("")) == "fg"
+
+
+async def test_a_deletion_removes_the_timers_of_earlier_messages_but_not_their_tells(
+    system: ActorSystem, tmp_path: Path
+) -> None:
+    other = virtual(Notes, "other")
+    desk = await desk_in(system, tmp_path)
+    tell = Add("", lambda _: other.tell(Add("told")))
+    await asyncio.gather(*desk.ask(set_timer("old"), tell, Add("", delete), set_timer("new")))
+    assert desk.commits[0] == 3
+    await eventually(
+        partial(query, system, "SELECT receiver FROM effactor_outbox"), [("timer new",)]
+    )
+    assert await system.ask(other, Add("")) == "told"
+
+
+async def test_a_deletion_whose_confirmation_is_lost_is_not_repeated(
+    system: ActorSystem, tmp_path: Path
+) -> None:
+    desk = await desk_in(system, tmp_path)
+    desk.loses_confirmations = True
+    replies = desk.ask("a", "", Add("b", delete), "c")
+    assert await outcomes(replies) == ["a", "a", "ab", "c"]
+    assert desk.commits == [2, 1]
+
+
+async def test_a_deletion_whose_commit_fails_deletes_nothing(
+    system: ActorSystem, tmp_path: Path
+) -> None:
+    desk = await desk_in(system, tmp_path)
+    await desk.ask_once("a")
+    desk.errors = [StoreFailed("notes.db", "its disk is full")] * 2
+    assert await outcomes(desk.ask(Add("x", delete), "b")) == [StoreFailed, "ab"]
+
+
+async def test_the_messages_of_a_failed_commit_stay_in_order_if_one_of_them_now_deletes(
+    system: ActorSystem, tmp_path: Path
+) -> None:
+    def delete_the_second_time(notes: Notes) -> None:
+        if desk.commits:
+            notes.context.delete_state()
+
+    desk = await desk_in(system, tmp_path)
+    desk.errors = [StoreFailed("notes.db", "its disk is full")]
+    replies = desk.ask("a", Add("x", delete_the_second_time), "b", "c")
+    assert await outcomes(replies) == ["a", None, "b", "bc"]
 
 
 # ---------------------------------------------------------------- a commit that fails

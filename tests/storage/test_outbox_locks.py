@@ -9,7 +9,8 @@ from lease_rows import take
 from overlaps import Tables, new_tables
 
 from effactor.errors import StoreFailed
-from effactor_interpreters.storage import outbox
+from effactor_interpreters.storage import outbox, timers
+from effactor_interpreters.storage import store as store_module
 from effactor_interpreters.storage.outbox import (
     ChannelLease,
     ChannelProgress,
@@ -119,3 +120,39 @@ async def test_no_reply_is_stored_if_what_its_handler_has_sent_cannot_be(tables:
         await store.save(CARD, loaded, ActorCommit("5", [REPLY], [entry("receipt")], LEASE))
     assert await store.state(CARD) is None
     assert await store.replies(CARD, [REPLY.id]) == {}
+
+
+@pytest.mark.parametrize("is_tick_first", [True, False])
+async def test_the_next_tick_of_a_timer_does_not_outlast_the_deletion_of_its_actor(
+    tables: Tables, is_tick_first: bool
+) -> None:
+    tick = timers.TimerId.new("/card", "digest", "0" * 32)
+    timer = timers.NewTimer("poll", NOW, tick, NEEDS, "null")
+    await tables.write(timers.apply(CARD.key, 1, timer, NOW))
+    channel = HeldChannel(CARD.key, "timer poll", NEEDS, "bob")
+    next_tick = timers.schedule_next_tick(channel, tick.text, "1" * 32, NOW)
+    if is_tick_first:
+        await tables.write_during(next_tick, timers.cancel_all(CARD.key))
+    else:
+        await tables.write_during(timers.cancel_all(CARD.key), next_tick)
+    assert await tables.value("SELECT count(*) FROM effactor_channels") == 0
+    assert await tables.value("SELECT count(*) FROM effactor_outbox") == 0
+
+
+async def test_pruning_keeps_the_row_of_an_actor_that_tells_while_the_statement_runs(
+    tables: Tables,
+) -> None:
+    def delete_and_tell() -> Transaction[None]:
+        yield from execute("SELECT pg_advisory_xact_lock(7)")
+        yield from execute("UPDATE effactor_actors SET version = version + 2")
+        yield from outbox.add(CARD.key, 4, [entry("bye")], LEASE, NOW)
+
+    store = Store(tables.database)
+    await store.save(CARD, await take(store, CARD), ActorCommit(None, [REPLY]))
+    # The statement takes its snapshot, and then waits for that commit before it locks any row.
+    waiting = "WHERE (SELECT pg_advisory_xact_lock(7) IS NOT NULL) AND kind IS NULL"
+    slow_prune = store_module._PRUNE_EMPTY_ROWS.replace("WHERE kind IS NULL", waiting)
+    assert waiting in slow_prune
+    assert not await tables.write_during(delete_and_tell(), execute(slow_prune, NOW, 10))
+    await tables.write(outbox.discard(["bye"]))
+    assert await tables.write(execute(slow_prune, NOW, 10))

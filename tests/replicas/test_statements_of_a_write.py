@@ -1,0 +1,57 @@
+"""How many statements one message to a persistent actor costs."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+
+import pytest
+from lease_rows import store_of
+from replicas.copies import ADA, on_each_store
+
+from effactor import SendOptions
+from effactor_interpreters.storage.sqlite import SqliteDatabase
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from effactor import ActorSystem
+    from effactor_interpreters.storage.transactions import Statement, Transaction
+
+
+async def statements_of_ask(system: ActorSystem, options: SendOptions | None) -> list[str]:
+    """Return the statements that name the actor, which leaves out the polls and the renewals."""
+    statements: list[Statement] = []
+
+    def recorded(transaction: Transaction[Any]) -> Transaction[Any]:
+        try:
+            statement = next(transaction)
+            while True:
+                statements.append(statement)
+                statement = transaction.send((yield statement))
+        except StopIteration as end:
+            return end.value
+
+    def recording(run: Callable[..., object]) -> Callable[..., object]:
+        def record(make: Callable[[], Transaction[Any]], **how: object) -> object:
+            return run(lambda: recorded(make()), **how)
+
+        return record
+
+    database = store_of(system).database
+    with pytest.MonkeyPatch.context() as patch:
+        for method in ("read", "write", "write_unflushed"):
+            patch.setattr(database, method, recording(getattr(database, method)))
+        await system.ask(ADA, "line", options=options)
+    return [statement.sql for statement in statements if "diary/ada" in statement.values]
+
+
+@on_each_store
+async def test_a_lone_write_takes_the_lease_and_saves_and_does_nothing_else(
+    first: ActorSystem, _second: ActorSystem
+) -> None:
+    await first.ask(ADA, "starts the actor")
+    # Only Postgres can save the state and the reply in one statement.
+    count = 3 if isinstance(store_of(first).database, SqliteDatabase) else 2
+    assert len(await statements_of_ask(first, None)) == count
+    # A message with an id also looks for its earlier reply.
+    assert len(await statements_of_ask(first, SendOptions(id="one"))) == count + 1
