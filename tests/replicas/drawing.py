@@ -160,7 +160,8 @@ class _Drawing:
         setting = Ask(actor, self._job("write", expiry))
         bursts = [Burst(at, self._random.choice(REPLICAS), (setting,))]
         for replica in REPLICAS:
-            bursts.append(Burst(at + 0.2, replica, (self._ask(actor, 1), self._ask(actor, 1))))
+            requests = (self._ask(actor, 1), self._ask(actor, 1))
+            bursts.append(Burst(at + 0.2, replica, requests))
         return bursts
 
     def _cycle(self) -> list[Burst]:

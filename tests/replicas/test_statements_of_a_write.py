@@ -47,11 +47,12 @@ async def statements_of_ask(system: ActorSystem, options: SendOptions | None) ->
 
 @on_each_store
 async def test_a_lone_write_takes_the_lease_and_saves_and_does_nothing_else(
-    first: ActorSystem, _second: ActorSystem
+    first: ActorSystem, second: ActorSystem
 ) -> None:
-    await first.ask(ADA, "starts the actor")
+    await first.ask(ADA, "starts the first copy")
+    await second.ask(ADA, "starts the second copy")
     # Only Postgres can save the state and the reply in one statement.
     count = 3 if isinstance(store_of(first).database, SqliteDatabase) else 2
     assert len(await statements_of_ask(first, None)) == count
     # A message with an id also looks for its earlier reply.
-    assert len(await statements_of_ask(first, SendOptions(id="one"))) == count + 1
+    assert len(await statements_of_ask(second, SendOptions(id="one"))) == count + 1
