@@ -82,6 +82,7 @@ class _Drawing:
         bursts += self._race_with_timer()
         if self._has_deletions:
             bursts += self._race_with_expiry()
+            bursts += self._tells_across_deletions()
         if self._has_cycles:
             bursts += self._cycle()
         faults: list[Fault] = []
@@ -162,6 +163,17 @@ class _Drawing:
         for replica in REPLICAS:
             requests = (self._ask(actor, 1), self._ask(actor, 1))
             bursts.append(Burst(at + 0.2, replica, requests))
+        return bursts
+
+    def _tells_across_deletions(self) -> list[Burst]:
+        """Delete an actor several times, while its tells wait in the outbox for a slow receiver."""
+        at = self._time()
+        sender, receiver = self._random.sample(self._actors, 2)
+        bursts: list[Burst] = []
+        for number in range(4):
+            tell = Tell(receiver, self._job("write", CallOutside(0.3)))
+            ask = Ask(sender, self._job("write", tell, DeleteState()))
+            bursts.append(Burst(at + number / 10, self._random.choice(REPLICAS), (ask,)))
         return bursts
 
     def _cycle(self) -> list[Burst]:

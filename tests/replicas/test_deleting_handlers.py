@@ -101,9 +101,9 @@ async def test_a_deletion_does_not_erase_the_write_that_waits_on_another_replica
 
 @simulated
 async def test_the_changes_of_a_deleting_handler_are_dropped_and_need_not_be_storable() -> None:
-    def spoil(diary: Any) -> None:
+    def spoil(diary: Diary) -> None:
         diary.context.delete_state()
-        diary.lines.append(object())
+        del diary.lines  # so that `save_state` would raise
 
     async with replicas() as (first, second):
         await first.ask(ADA, spoil)  # also as the actor's first message
@@ -278,16 +278,21 @@ async def test_tells_keep_their_order_across_deletions_and_the_row_goes_after_th
     assert await first.ask(ADA, "new") == ["new"]
 
 
+@pytest.mark.parametrize("receiver", ["/mailer", "topic orders", "program ship"])
 @simulated
-async def test_a_tell_that_was_set_aside_keeps_only_the_row_of_its_own_sender() -> None:
+async def test_a_message_that_was_set_aside_outlasts_a_deletion_and_keeps_its_senders_row(
+    receiver: str,
+) -> None:
     async with replicas(1) as [system]:
-        await system.ask(ADA, delete)
-        await system.ask(BOB, delete)
+        await system.ask(ADA, "old")
         await query(
             system,
             "INSERT INTO effactor_outbox (sender, receiver, version, n, id, state) "
-            "VALUES ('diary/ada', 'mailer', 1, 0, 'mail', 'set_aside')",
+            "VALUES ('diary/ada', $1, 1, 0, 'mail', 'set_aside')",
+            receiver,
         )
+        await system.ask(ADA, delete)
+        await system.ask(BOB, delete)
         await prune(system)
         assert await query(system, "SELECT name FROM effactor_actors") == [("diary/ada",)]
 
