@@ -243,6 +243,8 @@ class Codec:
         """
         form = self._forms_by_class.get(type(message)) or self._form_of_base(type(message))
         if form is None:
+            if type(message) is Encoded:  # such as a message that waited in the outbox
+                return message
             if isinstance(message, self._open_bases):
                 return self._extended_by(type(message)).encode(message)
             hint = self._hint or f"; write Codec({type(message).__name__})"

@@ -5,7 +5,9 @@ from __future__ import annotations
 import builtins
 import re
 from collections.abc import Callable, Hashable, Iterable
+from contextlib import suppress
 from dataclasses import dataclass, field
+from functools import lru_cache
 from types import NoneType, UnionType
 from typing import Any, Final, Generic, Literal, final, get_args, overload
 from zlib import crc32
@@ -264,7 +266,18 @@ def topic(
     if codec is None:
         classes = tuple(message_types(f"topic {name!r}", type))
         codec = Codec() if object in classes else Codec(type)
+        with suppress(TypeError):  # an annotation can be unhashable
+            codec = _first_equal_to(codec)
     return Topic(name, type, key, partitions, codec, compact)
+
+
+@lru_cache(maxsize=256)
+def _first_equal_to(codec: Codec) -> Codec:
+    """Let the topics of one type share a codec, and with it the encoders that it has compiled.
+
+    A service may have a topic for each room, and create it anew for each message.
+    """
+    return codec
 
 
 Undecodable = Literal["dead_letter", "skip", "stop"]

@@ -37,7 +37,7 @@ from effactor import (
 )
 from effactor.actors import Middleware, cancel_timer, schedule_once
 from effactor.interpreters import Simulation, simulate
-from effactor_interpreters.runtime.outbox import channel_delivery, relay
+from effactor_interpreters.runtime.outbox import channel_delivery, limits, relay
 from effactor_interpreters.runtime.outbox.relays import outbox_of
 from effactor_interpreters.runtime.system.actor_system import system_of
 from effactor_interpreters.storage import outbox, timers
@@ -390,8 +390,8 @@ async def test_the_id_of_a_timer_can_be_passed_on(monkeypatch: pytest.MonkeyPatc
 async def test_more_due_timers_than_a_relay_takes_at_once_ring_without_a_pause(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(relay, "_MAX_CHANNELS", 2)
-    monkeypatch.setattr(relay, "_CLAIMED_AT_ONCE", 2)
+    monkeypatch.setattr(limits, "MAX_RECEIVERS_OF_GROUP", 2)
+    monkeypatch.setattr(limits, "CLAIMED_AT_ONCE", 2)
     bell = Bell(monkeypatch)
     async with replicas(1) as [system]:
         for number in range(9):
@@ -405,8 +405,8 @@ async def test_a_timer_that_is_due_soon_does_not_wait_for_the_next_poll(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(relay, "_INTERVAL", DAY)
-    monkeypatch.setattr(relay, "_MAX_CHANNELS", 2)
-    monkeypatch.setattr(relay, "_CLAIMED_AT_ONCE", 2)
+    monkeypatch.setattr(limits, "MAX_RECEIVERS_OF_GROUP", 2)
+    monkeypatch.setattr(limits, "CLAIMED_AT_ONCE", 2)
     async with replicas(1, str(tmp_path / "shop.db")) as [system]:
         await system.ask(ADA, lambda diary: [once(0.01, "ring")(diary) for _ in range(9)])
         await until_delivered(system)
@@ -429,8 +429,8 @@ async def test_the_timers_of_an_actor_ring_in_the_order_of_their_times(
 async def test_the_backlog_of_one_actor_delays_no_other_actor(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(relay, "_MAX_CHANNELS", 2)
-    monkeypatch.setattr(relay, "_CLAIMED_AT_ONCE", 2)
+    monkeypatch.setattr(limits, "MAX_RECEIVERS_OF_GROUP", 2)
+    monkeypatch.setattr(limits, "CLAIMED_AT_ONCE", 2)
     bell = Bell(monkeypatch)
     async with replicas(1) as [system]:
         await system.ask(ADA, lambda diary: [once(1, "ring")(diary) for _ in range(9)])

@@ -27,7 +27,7 @@ from effactor_interpreters.durable.records import events
 from effactor_interpreters.durable.records.events import State
 from effactor_interpreters.durable.sql.inbox import InboxKind
 from effactor_interpreters.durable.sql.marks import Mark
-from effactor_interpreters.runtime.outbox.receivers import Need
+from effactor_interpreters.storage.needs import Need
 from effactor_interpreters.storage.outbox import EntryState
 from effactor_interpreters.storage.values.forms import FORMS_BY_KEY
 
@@ -38,6 +38,7 @@ _PACKAGE: Final = Path(effactor_interpreters.__file__).parent
 _OTHER_RECORDS: Final = {
     *("JournalEvent", "JournalEntry", "Reaction", "Unwinding", "HeldException", "Need"),
     *("StoredDifference", "RunWait", "TimeoutRank", "Omission"),
+    *("_StoredTell", "_StoredTimer", "_StoredPublish", "_StoredStart"),
 }
 """The stored records that a call of `record_from` may not name."""
 

@@ -1,21 +1,24 @@
 """`Receivers`: encodes outgoing messages and run starts as outbox entries, and delivers them.
 
-Each entry has a `Need`: what a process must have to deliver it. A process claims only the entries
-whose need it meets, so the others wait for a process that does. No process meets a need of a kind
-that a later release has added. So an entry that earlier releases would misread gets a new kind.
+Each entry has a `Need`, which says what a process must have to deliver it. The body has all the
+rest. So a message for a topic is stored as its broker has encoded it, and any process with that
+type of broker can publish it, without the topic's declaration.
+
+Whoever can write the outbox chooses the need and the body. So neither may fail a poll, and the body
+cannot lead to another receiver than the need, which is all that a process has agreed to.
 """
 
 from __future__ import annotations
 
 import json
 import math
-import re
 import sys
 from contextlib import suppress
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, Protocol, final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol, final
 
 from effactor._internal.arguments import to_seconds
+from effactor._internal.module_names import is_effactor_module
 from effactor._internal.quoting import error_text, quoted
 from effactor.actors._envelope import SendOptions
 from effactor.actors._errors import AskFailed
@@ -23,6 +26,7 @@ from effactor.actors._message import is_declared
 from effactor.actors._ref import ActorRef
 from effactor.actors._virtual import ROOT, VirtualId, is_actor_class, kind_of
 from effactor.programs._names import name_of
+from effactor.topics._codecs import Codec, Encoded
 from effactor.topics._errors import Undecodable
 from effactor.topics._topic import Topic
 from effactor_interpreters.runtime.actors.finding import no_actor_error, receiver
@@ -31,10 +35,11 @@ from effactor_interpreters.runtime.persistence.encoding import encoding_of
 from effactor_interpreters.runtime.persistence.persistent_classes import is_stable
 from effactor_interpreters.runtime.state.dead_letters import LATE
 from effactor_interpreters.runtime.topics.subscriptions import StoredPublisher
-from effactor_interpreters.runtime.topics.system_topics import topics_of
+from effactor_interpreters.runtime.topics.system_topics import Topics, topics_of
 from effactor_interpreters.storage.errors import StoreFailed
-from effactor_interpreters.storage.outbox import NewEntry
-from effactor_interpreters.storage.records import record_from
+from effactor_interpreters.storage.needs import Need
+from effactor_interpreters.storage.outbox import NewEntry, describe_damage
+from effactor_interpreters.storage.records import R, record_from
 from effactor_interpreters.storage.timers import NewTimer, TimerId
 
 if TYPE_CHECKING:
@@ -48,7 +53,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.world import World
     from effactor_interpreters.storage.outbox import OutboxEntry
 
-_REMEMBERED_TOPICS: Final = 10_000
+_CODEC: Final = Codec()
 _STORED_OPTIONS: Final = ("id", "correlation_id", "priority", "cancellation")
 
 
@@ -81,41 +86,26 @@ class RunStarter(Protocol):
         """Start a run, unless a run with this id exists. Return once the run is stored."""
 
 
-class Need(NamedTuple):
-    """The receiver that a process must be able to reach in order to deliver an entry.
+class DamagedBody(Exception):
+    """The body of an entry is not what any release stores, so a further attempt is pointless."""
 
-    Attributes:
-        kind: What `name` identifies: an actor's path, a Redis mailbox's address, a class of virtual
-            actors, a topic, or a program.
-        class_name: An optional hint for a process that does not know `name` yet. It is the virtual
-            actor's class, that of its virtual ancestor, or a class whose module defines the topic.
-        timer: For a timer, whether it rings once or periodically. Otherwise it is empty.
-    """
+    def __init__(self) -> None:
+        super().__init__(describe_damage("body"))
 
-    kind: Literal["actor", "address", "virtual", "topic", "program"]
-    name: str
-    class_name: str = ""
-    timer: Literal["", "once", "periodic"] = ""
 
-    @classmethod
-    def of(cls, text: str) -> Need:
-        """Parse a `Need` from its stored JSON form."""
-        return record_from(cls, json.loads(text))
+def _is_json(text: str) -> bool:
+    try:
+        json.loads(text)
+    except (ValueError, RecursionError):
+        return False
+    return True
 
-    def way_out(self) -> str:
-        """Return advice that tells the user how to provide the missing actor, topic or program."""
-        cls = re.split("[.:]", self.class_name)[-1] or "TheClass"
-        where = " in its parent's on_started" if self.name.startswith(ROOT) else ""
-        return {
-            "actor": f"spawn the actor {self.name}{where}",
-            "address": f"let the system reach the server of {self.name}",
-            "virtual": (
-                f"name the class of the virtual actors {self.name} in actors=, as in "
-                f"VirtualActorRegistry(system, actors=[{cls}])"
-            ),
-            "topic": f"subscribe or publish to the topic {self.name}",
-            "program": f"enter a Durable with the program {self.name}",
-        }.get(self.kind, "start a process with the later release of effactor that has stored them")
+
+def _is_path_for(need: Need, path: object) -> bool:
+    """Return whether *path* is that of an actor which *need* describes."""
+    if need.kind == "virtual":
+        return isinstance(path, str) and path.startswith(ROOT)
+    return path == need.name and (need.kind == "address" or need.name.startswith("/"))
 
 
 def _virtual_ancestor(path: str) -> VirtualId | None:
@@ -145,11 +135,19 @@ class _StoredTimer(NamedTuple):
 
 
 class _StoredPublish(NamedTuple):
-    """The body of an entry for a topic."""
+    """The body of an entry for a topic. The last fields are those of its `Topic`."""
 
     message: object
     key: Key | None
     skipped: list[str]
+    name: str
+    partitions: int
+    compact: bool
+    external: bool
+
+    def topic(self) -> Topic[Any]:
+        """Return the topic, without the type and the codec that the message no longer needs."""
+        return Topic(self.name, object, None, self.partitions, _CODEC, self.compact, self.external)
 
 
 class _StoredStart(NamedTuple):
@@ -175,7 +173,6 @@ class Receivers:
         # The most recently added encoder. We pass it any program that no encoder knows, so that it
         # raises the usual `ValueError` for an unregistered program.
         self._latest_encoder: StartEncoder | None = None
-        self._topics: dict[str, Topic[Any]] = {}  # topics that handlers published to, oldest first
 
     # ------------------------------------------------------------ making entries
 
@@ -238,20 +235,20 @@ class Receivers:
         timer_id = TimerId.new(path, digest, system.world.identity())
         due = system.world.now().timestamp() + timer.seconds
         name = timer.name or timer_id.tick
-        return NewTimer(name, due, timer_id, json.dumps(need), values.dumps(list(stored)))
+        return NewTimer(name, due, timer_id, need.text, values.dumps(list(stored)))
 
     def publish_entry(
-        self, sender: Cell, topic: Topic[Any], message: object, key: Key | None, skipped: list[str]
+        self, topic: Topic[Any], message: object, key: Key | None, skipped: list[str]
     ) -> NewEntry:
         """Encode a message for the subscribers that are not *skipped*, or raise `Unencodable`."""
-        self._topics.pop(topic.name, None)
-        self._topics[topic.name] = topic
-        if len(self._topics) > _REMEMBERED_TOPICS:
-            del self._topics[next(iter(self._topics))]
-        class_name = encoding_of(self._system).values.stored_name(type(sender.actor)) or ""
-        need = Need("topic", topic.name, class_name)
+        broker = topics_of(self._system).broker
+        if message is not None:  # a broker must see that None deletes its key
+            message = broker.encode(topic, message)
+        need = Need("topic", broker.messaging_system)
         entry_id = self._system.world.identity()
-        publish = _StoredPublish(message, key, skipped)
+        publish = _StoredPublish(
+            message, key, skipped, topic.name, topic.partitions, topic.compact, topic.external
+        )
         return self._entry(need, f"topic {topic.name}", entry_id, publish)
 
     def add_programs(self, programs: StartEncoder) -> None:
@@ -279,7 +276,7 @@ class Receivers:
         self, need: Need, receiver_name: str, entry_id: str, parts: Sequence[object]
     ) -> NewEntry:
         body = encoding_of(self._system).values_of_actors.dumps(list(parts))
-        return NewEntry(receiver_name, json.dumps(need), entry_id, body)
+        return NewEntry(receiver_name, need.text, entry_id, body)
 
     # ------------------------------------------------------------ finding receivers
 
@@ -294,7 +291,7 @@ class Receivers:
             case "virtual":
                 return self._try_register_class(need)
             case "topic":
-                return self._topic(need) is not None
+                return need.name == self._system.parts.get(Topics).messaging_system
             case "program":
                 return self._starter(need.name) is not None and not self._system.closing
             case _:  # an unknown kind of receiver, stored by a newer version of effactor
@@ -302,11 +299,14 @@ class Receivers:
 
     def start_virtual_ancestor(self, need: Need) -> None:
         """If a missing actor belongs to a virtual actor, start that parent, which may spawn it."""
-        ancestor = _virtual_ancestor(need.name)
-        if ancestor is None or self._system.closing:
+        if self._system.closing:
             return
-        if self._try_register_class(Need("virtual", ancestor.kind, need.class_name)):
-            with suppress(Exception):  # if its constructor fails, we report the waiting timer
+        # If the path is damaged, or the constructor fails, we report the waiting timer.
+        with suppress(Exception):
+            ancestor = _virtual_ancestor(need.name)
+            if ancestor is None:
+                return
+            if self._try_register_class(Need("virtual", ancestor.kind, need.class_name)):
                 receiver(self._system, ActorRef[Any].at(ancestor.path))
 
     def _try_register_class(self, need: Need) -> bool:
@@ -323,22 +323,14 @@ class Receivers:
             return False
         return True
 
-    def _topic(self, need: Need) -> Topic[Any] | None:
-        known = self._topics.get(need.name) or topics_of(self._system).subscribed_topic(need.name)
-        if known is not None:
-            return known
-        cls = self._class_of(need)
-        module = None if cls is None else sys.modules.get(cls.__module__)
-        variables: list[Any] = [] if module is None else list(vars(module).values())
-        for value in variables:
-            if type(value) is Topic and value.name == need.name:
-                self._topics[need.name] = value
-        return self._topics.get(need.name)
-
     def _class_of(self, need: Need) -> type[Any] | None:
-        if not need.class_name:
+        module = need.class_name.partition("=")[0].rpartition(":")[0]
+        if is_effactor_module(module) and module not in sys.modules:
+            return None  # `loaded_class` would import it, and fail if its extra is not installed
+        try:
+            return encoding_of(self._system).values.loaded_class(need.class_name)
+        except ImportError:
             return None
-        return encoding_of(self._system).values.loaded_class(need.class_name)
 
     def _starter(self, program: str) -> RunStarter | None:
         return next((each for each in self.starters if program in each.programs.names()), None)
@@ -351,37 +343,46 @@ class Receivers:
         Return only once the message has been handled or stored on a server, or the run has been
         stored.
         """
-        parts = encoding_of(self._system).values_of_actors.loads(body)
         if need.kind == "program":
             starter = self._starter(need.name)
             assert starter is not None  # the caller has just checked `meets(need)`
-            await starter.start(*record_from(_StoredStart, parts))
+            await starter.start(*self._decode(_StoredStart, body))
         elif need.kind == "topic":
-            await self._publish(need, *record_from(_StoredPublish, parts))
+            await self._publish(self._decode(_StoredPublish, body))
         else:
-            await self._tell(*record_from(_StoredTell, parts))
+            await self._tell(need, *self._decode(_StoredTell, body))
 
-    async def send_timer(self, entry: OutboxEntry) -> float | None:
+    async def send_timer(self, need: Need, entry: OutboxEntry) -> float | None:
         """Like `send`, for a timer. Return its interval in seconds, or None if it rings once."""
-        parts = encoding_of(self._system).values_of_actors.loads(entry.body)
-        timer = record_from(_StoredTimer, parts)
-        await self._tell(timer.path, timer.message, timer.options | {"id": entry.id}, None)
+        timer = self._decode(_StoredTimer, entry.body)
+        await self._tell(need, timer.path, timer.message, timer.options | {"id": entry.id}, None)
         return timer.interval
 
-    async def _publish(
-        self, need: Need, message: object, key: Key | None, skipped: list[str]
-    ) -> None:
-        topic = self._topic(need)
-        assert topic is not None  # the caller has just checked `meets(need)`
-        subscriptions = topics_of(self._system)
-        topic = subscriptions.with_system_codec(topic)
-        stored = subscriptions.broker.publish(topic, message, key, StoredPublisher(tuple(skipped)))
-        if stored is not None:
-            await stored
+    def _decode(self, cls: type[R], body: str) -> R:
+        """Decode a body. Raise `Undecodable` if another process may be able to do that."""
+        try:
+            parts = encoding_of(self._system).values_of_actors.loads(body)
+        except Undecodable:
+            if _is_json(body):
+                raise
+            raise DamagedBody from None
+        try:
+            return record_from(cls, parts)
+        except ValueError:
+            raise DamagedBody from None
+
+    async def _publish(self, stored: _StoredPublish) -> None:
+        broker = topics_of(self._system).broker
+        sender = StoredPublisher(tuple(stored.skipped))
+        confirmation = broker.publish(stored.topic(), stored.message, stored.key, sender)
+        if confirmation is not None:
+            await confirmation
 
     async def _tell(
-        self, path: str, message: object, fields: dict[str, Any], expires: float | None
+        self, need: Need, path: str, message: object, fields: dict[str, Any], expires: float | None
     ) -> None:
+        if not _is_path_for(need, path):
+            raise DamagedBody
         system = self._system
         time_to_live = None if expires is None else expires - system.world.now().timestamp()
         if time_to_live is not None and time_to_live <= 0:
@@ -415,17 +416,24 @@ class Receivers:
     def dead_letter(self, need: Need, body: str, reason: str) -> None:
         """Record a dead letter for an entry that we have stopped retrying."""
         message: object = None
-        target = need.name
+        target = need.subject
         try:
-            parts = encoding_of(self._system).values_of_actors.loads(body)
+            if need.kind == "program":
+                message = self._decode(_StoredStart, body).run
+            elif need.kind == "topic":
+                stored = self._decode(_StoredPublish, body)
+                target = stored.name
+                message = stored.message
+            else:
+                told = self._decode(_StoredTell, body)
+                target = self._full_path(str(told.path))
+                message = told.message
         except Undecodable as error:
-            parts = None
             message = error.data.decode()  # unlike the body, it has no hidden fields
-        if parts is not None and need.kind in {"topic", "program"}:
-            message = parts[0]
-        elif parts is not None:
-            path, message, *_options = parts
-            target = self._full_path(path)
+        except DamagedBody:
+            pass
+        if type(message) is Encoded:
+            message = f"<an encoded {message.type_name or 'message'}>"  # it has hidden fields
         self._system.dead_letter(message, target, reason)
 
     def _full_path(self, path: str) -> str:

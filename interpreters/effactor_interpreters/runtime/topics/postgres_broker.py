@@ -151,6 +151,10 @@ class PostgresBackend(BrokerBackend):
         partition: int | None = None,
         metadata: MessageMetadata = NO_METADATA,
     ) -> Encoded:
+        return self.encode(topic, message)
+
+    @override
+    def encode(self, topic: Topic[Any], message: Any) -> Encoded:
         return topic.codec.encode(message)
 
     @override

@@ -56,9 +56,9 @@ if TYPE_CHECKING:
     from effactor_interpreters.durable.interpreter import Durable
     from effactor_interpreters.durable.machine.environment import Environment
     from effactor_interpreters.durable.machine.state_machine import Machine
-    from effactor_interpreters.runtime.outbox.receivers import Need
     from effactor_interpreters.simulation.scenario.run import SimulatedRun
     from effactor_interpreters.simulation.scenario.simulation import Simulation
+    from effactor_interpreters.storage.needs import Need
     from effactor_interpreters.testing.crash_sweep.points import PassedPoint
     from effactor_interpreters.testing.crash_sweep.subject import (
         Client,
@@ -538,8 +538,8 @@ class Execution:
         if self._undelivered and not self._unfinished:
             need = self._undelivered[0]
             return AssertionError(
-                f"all runs have ended, but persistent actors still have something for {need.name}; "
-                f"{need.way_out()}, or let them stop sending"
+                f"all runs have ended, but persistent actors still have something for "
+                f"{need.subject}; {need.way_out()}, or let them stop sending"
             )
         for status in self._unfinished:
             # Prefer to report a stuck run, because the other runs might only be waiting for it.

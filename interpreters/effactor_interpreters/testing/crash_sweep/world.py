@@ -13,7 +13,6 @@ from typing_extensions import override
 from effactor._internal.quoting import quoted
 from effactor.programs._signals import is_reserved
 from effactor_interpreters.durable.performing.run_steps import signal_text
-from effactor_interpreters.runtime.outbox.receivers import Need
 from effactor_interpreters.simulation.choices.conditions import Conditions
 from effactor_interpreters.simulation.choices.script import ChoiceLog, UniformRandom
 from effactor_interpreters.simulation.stepping.shared_transactions import SimulatedPostgres
@@ -21,6 +20,7 @@ from effactor_interpreters.simulation.stepping.simulated_world import (
     SimulatedWorld,
     current_world,
 )
+from effactor_interpreters.storage.needs import Need
 from effactor_interpreters.testing.crash_sweep.subject import FILE, run_suffix
 
 if TYPE_CHECKING:

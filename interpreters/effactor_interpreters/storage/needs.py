@@ -1,0 +1,79 @@
+"""`Need`: what a process must have to deliver an outbox entry. It is stored in the column `needs`.
+
+A process claims only the channels whose need it meets, so the others wait for a process that does.
+No process meets a need of a kind that a later release has added. So an entry that earlier releases
+would misread gets a new kind.
+
+The channels with one need form a queue, in the order of their `expires`. A poll looks only at the
+head of each queue.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from typing import Literal, NamedTuple
+
+from effactor.actors._virtual import ROOT
+from effactor_interpreters.storage.records import record_from
+
+
+class Need(NamedTuple):
+    """The receiver that a process must be able to reach in order to deliver an entry.
+
+    Attributes:
+        kind: What `name` identifies: an actor's path, a Redis mailbox's address, a class of virtual
+            actors, the type of a topic's broker, or a program.
+        class_name: An optional hint for a process that does not know `name` yet. It is the virtual
+            actor's class, or that of its virtual ancestor.
+        timer: For a timer, whether it rings once or periodically. Otherwise it is empty.
+        backlog_of: The channel's receiver, if the channel has had to wait behind others for that
+            receiver. It gives these channels a queue of their own. Otherwise it is empty.
+    """
+
+    kind: Literal["actor", "address", "virtual", "topic", "program"]
+    name: str
+    class_name: str = ""
+    timer: Literal["", "once", "periodic"] = ""
+    backlog_of: str = ""
+
+    @classmethod
+    def of(cls, text: str) -> Need:
+        """Parse a `Need` from its stored form, which must not be damaged."""
+        return record_from(cls, json.loads(text))
+
+    @property
+    def text(self) -> str:
+        """The stored form."""
+        return json.dumps(self)
+
+    @property
+    def subject(self) -> str:
+        """The receiver, as a report names it."""
+        return "a topic" if self.kind == "topic" else self.name
+
+    def way_out(self) -> str:
+        """Return advice that tells the user how to provide the missing actor, broker or program."""
+        cls = re.split("[.:]", self.class_name)[-1] or "TheClass"
+        where = " in its parent's on_started" if self.name.startswith(ROOT) else ""
+        return {
+            "actor": f"spawn the actor {self.name}{where}",
+            "address": f"let the system reach the server of {self.name}",
+            "virtual": (
+                f"name the class of the virtual actors {self.name} in actors=, as in "
+                f"VirtualActorRegistry(system, actors=[{cls}])"
+            ),
+            "topic": f"start a system with the broker= that the publisher had ({self.name})",
+            "program": f"enter a Durable with the program {self.name}",
+        }.get(self.kind, "start a process with the later release of effactor that has stored them")
+
+
+def is_need(stored: object) -> bool:
+    """Return whether a value of the column `needs` is intact. Its kind may be unknown to us."""
+    if not isinstance(stored, str):
+        return False
+    try:
+        need = Need.of(stored)
+    except (ValueError, RecursionError):
+        return False
+    return all(type(field) is str for field in need)
