@@ -64,6 +64,7 @@ NOW: Final = 1e9
 CALL: Final = ProgramCall("sync", "sync()", "digest", "{}")
 ENDING: Final = Ending("succeeded", "", "null")
 LEASE: Final = outbox.ChannelLease("ada", NOW)
+NEEDS: Final = '["actor", "/mail"]'
 ENTRY: Final = outbox.NewEntry("busy", "mail", "new", "")
 OWNED: Final = ("small", "big", "long")
 """The runs in the memory of the replica "ada". Two of them grow with the store.
@@ -237,6 +238,9 @@ def of_actors() -> dict[str, Transaction[Any]]:
         "poll channels": outbox.first_expiries(["ada"], NOW),
         "age of the outbox": outbox.due_age(NOW),
         "age of an outbox in which nothing is due": outbox.due_age(0),
+        "count of an outbox in which nothing is due": outbox.count_entries(0),
+        "move to backlog": outbox.move_to_backlog([channel._replace(needs=NEEDS)], NOW),
+        "set channels aside": outbox.set_aside_channels("damaged", 5),
         "claim channels": outbox.claim(LEASE, "mail", NOW, ["ada"], 5),
     }
 
