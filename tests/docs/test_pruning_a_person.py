@@ -20,6 +20,7 @@ from effactor import (
     ActorSystem,
     Do,
     Message,
+    fail,
     free_ask,
     free_call,
     free_run_child,
@@ -31,7 +32,7 @@ from effactor import (
 )
 from effactor.coordination import Limit
 from effactor.errors import RunCancelled
-from effactor.programs import checkpoint, free_progress
+from effactor.programs import Again, checkpoint, free_progress
 from effactor.sqlalchemy import prune_transactions, transaction
 
 if TYPE_CHECKING:
@@ -102,6 +103,27 @@ def schedule() -> Do[None]:
 @program
 def idle() -> Do[None]:
     yield from free_wait_for_signal("never")
+
+
+@program
+def job() -> Do[None, Any]:
+    wanted = yield from free_wait_for_signal("job")
+    if wanted == "wait":
+        yield from free_wait_for_signal("done")
+    if wanted == "failure":
+        yield from free_progress("ada-progress-mark")
+        yield from fail(LookupError("ada-failure-mark"))
+
+
+@program
+def forever(*, is_first: bool) -> Do[Any]:
+    if is_first:
+        yield from free_wait_for_signal("first")
+        yield from free_progress("ada-progress-mark")
+        yield from free_call(with_checkpoint)
+        return Again(forever(is_first=False))
+    yield from free_wait_for_signal("second")
+    return (yield from free_wait_for_signal("never"))
 
 
 def log_in(folder: Path) -> bytes:
@@ -203,3 +225,40 @@ async def test_the_log_of_sqlite_keeps_what_was_pruned(tmp_path: Path) -> None:
         await durable.run(child("ada-argument-mark"), id="run")
         assert await durable.prune(0) == 1
         assert b"ada-argument-mark" in log_in(tmp_path)
+
+
+async def test_pruning_keeps_the_last_failure_and_progress_of_an_id_whose_rounds_continue(
+    databases: Databases,
+) -> None:
+    async with process(job, path=databases.runs) as durable:
+        await durable.signal("rounds", "job", "failure", key="ada-key-mark", start=job())
+        with pytest.raises(LookupError):
+            await durable.result("rounds")
+        await durable.signal("rounds", "job", "success", start=job())
+        await durable.result("rounds")
+        await durable.signal("rounds", "job", "wait", start=job())
+        await waits(durable, "rounds", "signal 'done'")
+        await durable.prune(0)
+        assert marks_in(*databases.engines) == {"failure", "progress"}
+
+        await durable.signal("rounds", "done")
+        await durable.result("rounds")
+        await durable.prune(0)
+        assert marks_in(*databases.engines) == set()
+
+
+async def test_pruning_keeps_the_progress_and_latest_keys_of_a_run_with_again(
+    databases: Databases,
+) -> None:
+    async with process(forever, path=databases.runs) as durable:
+        await durable.start(forever(is_first=True), id="forever")
+        await durable.signal("forever", "first", "ada-signal-mark", key="ada-earlier-mark")
+        await waits(durable, "forever", "signal 'second'")
+        await durable.signal("forever", "second", key="ada-key-mark")
+        await waits(durable, "forever", "signal 'never'")
+        await durable.prune(0)
+        assert marks_in(*databases.engines) - {"earlier"} == {"progress", "key"}
+
+        await cancel(durable, "forever")
+        await durable.prune(0)
+        assert marks_in(*databases.engines) == set()
