@@ -13,11 +13,13 @@ import sys
 from contextlib import closing
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
+from uuid import uuid4
 
 import psycopg
 import pytest
 from fragments import blocks, file_of
 from lives import Book, Note, ticking
+from postgres_node import PASSWORD, PostgresNode
 from sessions import ENVIRONMENT
 from waiting import TIMEOUT
 
@@ -171,6 +173,18 @@ def test_actors_alone_move_into_a_schema_and_the_old_setting_then_fails(
 
     (tmp_path / "shop.db.moved").replace(file)
     assert note(file, "after going back") == 2
+
+
+def test_a_role_that_owns_only_its_schema_can_move_the_file(
+    tmp_path: Path, postgres_server: PostgresNode, postgres_url: str
+) -> None:
+    role = f"shop_{uuid4().hex}"
+    postgres_server.sql(f"CREATE ROLE {role} LOGIN PASSWORD '{PASSWORD}'")
+    postgres_server.sql(f"CREATE SCHEMA wallets AUTHORIZATION {role}", postgres_url)
+    url = postgres_server.url_of(postgres_url.rpartition("/")[2], role) + "?schema=wallets"
+    note(tmp_path / "shop.db", "first")
+    assert move(tmp_path, url) == ""
+    assert note(url, "second") == 2
 
 
 def test_it_refuses_while_a_process_has_the_file_open(tmp_path: Path, postgres_url: str) -> None:

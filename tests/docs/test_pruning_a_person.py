@@ -239,7 +239,7 @@ async def test_pruning_keeps_the_last_failure_and_progress_of_an_id_whose_rounds
         await durable.signal("rounds", "job", "wait", start=job())
         await waits(durable, "rounds", "signal 'done'")
         await durable.prune(0)
-        assert marks_in(*databases.engines) == {"failure", "progress"}
+        assert marks_in(*databases.engines) == {"failure", "progress", "key"}
 
         await durable.signal("rounds", "done")
         await durable.result("rounds")

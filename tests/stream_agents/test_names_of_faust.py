@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 async def test_only_indexing_returns_the_default_of_a_table() -> None:
     app = App("chat")
-    blocked = app.Table("blocked", default=list)
+    blocked = app.Table("blocked", default=list[str])
 
     @app.agent(name="look_up")
     async def look_up(stream: StreamT[str]) -> AsyncIterator[list[object]]:
