@@ -11,6 +11,7 @@ from effactor_interpreters.durable.engine import PendingRound
 from effactor_interpreters.durable.machine.state_machine import Ending
 from effactor_interpreters.durable.records.events import JournalEvent
 from effactor_interpreters.durable.records.programs import ProgramCall
+from effactor_interpreters.durable.records.signal_seeds import SignalSeed, with_seed
 from effactor_interpreters.durable.sql import (
     commands,
     inbox,
@@ -20,6 +21,7 @@ from effactor_interpreters.durable.sql import (
     run_ownership,
 )
 from effactor_interpreters.durable.sql.inbox import DeliveryOutcome, NewItem
+from effactor_interpreters.durable.sql.round_seeds import PreviousRound
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -28,7 +30,8 @@ OLD = ProgramCall("old", "old()", "old digest", '["",[""]]')
 NEW = ProgramCall("new", "new()", "new digest", '["",[]]')
 FAILED = Ending("failed", "offline", "null")
 CANCELLED = Ending("cancelled", "", "null")
-UNREAD = JournalEvent(1, 4.0, "signal", "wanted", body="a", detail="link of a")
+LINK = with_seed("", SignalSeed("seed of a"))
+UNREAD = JournalEvent(1, 4.0, "signal", "wanted", body="a", detail=LINK)
 ROW_OF_NEW = {"program": "new", "call": "new()", "digest": "new digest", "next_round": "if_read"}
 
 
@@ -45,8 +48,8 @@ def tables() -> Iterator[DirectTables]:
 def send(
     tables: DirectTables, value: str, start: ProgramCall = NEW, now: float = 2.0, run: str = "r"
 ) -> DeliveryOutcome:
-    item = NewItem(run, "signal", "wanted", value)
-    return tables.write(rounds.deliver(item, value, start, f"seed {value}", now))
+    item = NewItem(run, "signal", "wanted", value, seed=f"seed {value}")
+    return tables.write(rounds.deliver(item, value, start, now))
 
 
 def claim(tables: DirectTables) -> journal.RunUpdate:
@@ -58,7 +61,8 @@ def claim(tables: DirectTables) -> journal.RunUpdate:
 def end(
     tables: DirectTables, unread: Sequence[JournalEvent] = (), *, has_read: bool = False
 ) -> list[JournalEvent]:
-    ended = rounds.RoundEnd(FAILED, 2, unread, has_read, "next seed")
+    signals = PreviousRound(unread, last_read=UNREAD if has_read else None)
+    ended = rounds.RoundEnd(FAILED, 2, signals, "spare seed")
     return tables.write(rounds.end(claim(tables), ended, 5.0))
 
 
@@ -76,10 +80,10 @@ def test_a_signal_to_an_unfinished_round_only_stores_its_start(tables: DirectTab
     assert tables.write(rounds.pending()) == [PendingRound("r", NEW, [])]
     assert tables.value("events", "body") == '["seed a",[""]]'
     assert tables.value("runs", "started") == 1
-    assert tables.column("inbox", "at") == [1, 2]
+    assert [item.at for item in tables.write(inbox.read_items("r"))] == [1, 2]
     assert tables.column("signal_keys", "at") == [1, 2]
     assert tables.column("signal_keys", "n") == [1, 2]
-    tables.write(rounds.deliver(NewItem("r", "signal", "wanted", "c"), None, NEW, "", 3.0))
+    tables.write(rounds.deliver(NewItem("r", "signal", "wanted", "c"), None, NEW, 3.0))
     assert waiting(tables) == ["a", "b", "c"]
 
 
@@ -94,7 +98,7 @@ def test_an_id_without_rounds_stays_so(tables: DirectTables) -> None:
 def test_the_next_round_begins_in_the_commit_of_the_end(tables: DirectTables) -> None:
     send(tables, "b")
     [start] = end(tables)
-    assert (start.at, start.body) == (5, '["next seed",[]]')
+    assert (start.at, start.body) == (5, '["seed b",[]]')
     expected = ROW_OF_NEW | {"started": 5, "owner": "ada"}
     assert tables.row_like("runs", expected) == expected
     counts = {"ended": 1, "failed": 1, "failed_at": 5, "failure": "offline"}
@@ -110,8 +114,8 @@ def test_a_later_round_begins_with_its_signal(tables: DirectTables) -> None:
     expected = ROW_OF_NEW | {"started": 6, "wake": 6, "inbox_count": 2, "state": "running"}
     assert tables.row_like("runs", expected) == expected
     assert tables.value("events", "at") == 6
-    assert tables.value("events", "body") == '["seed b",[]]'
-    assert tables.column("inbox", "body") == ["link of a", "a", "b"]
+    assert tables.value("events", "body") == '["seed of a",[]]'
+    assert waiting(tables) == ["a", "b"]
 
 
 @pytest.mark.parametrize("has_read", [False, True])

@@ -30,9 +30,11 @@ from effactor import (
 from effactor.errors import Failed, RunCancelled, RunStuck
 from effactor.programs import Again, never, step_key
 from effactor_interpreters.durable.machine.state_machine import Ending
+from effactor_interpreters.durable.records.events import JournalEvent
 from effactor_interpreters.durable.records.programs import ProgramCall
 from effactor_interpreters.durable.sql import inbox, journal, rounds, run_ownership, statuses
 from effactor_interpreters.durable.sql.inbox import NewItem
+from effactor_interpreters.durable.sql.round_seeds import PreviousRound
 from effactor_interpreters.storage.transactions import execute
 
 if TYPE_CHECKING:
@@ -662,11 +664,12 @@ async def test_a_wrong_start_stores_nothing(where: str, start: Any, error: str) 
 # ---------------------------------------------------------------- transactions that overlap
 
 CALL = ProgramCall("sync", "sync()", "digest", '["",[],{},{}]')
-ENDED = rounds.RoundEnd(Ending("succeeded", "", "null"), 1, [], has_read=True, next_seed="next")
+READ_ONE = PreviousRound(last_read=JournalEvent(1, 1.0, "signal", "wanted"))
+ENDED = rounds.RoundEnd(Ending("succeeded", "", "null"), 1, READ_ONE, spare_seed="spare")
 
 
 def delivery(key: str) -> Any:
-    return rounds.deliver(NewItem("r", "signal", "wanted", "null"), key, CALL, key, 1.0)
+    return rounds.deliver(NewItem("r", "signal", "wanted", "null", seed=key), key, CALL, 1.0)
 
 
 @pytest.mark.parametrize("is_end_first", [True, False])
@@ -684,7 +687,7 @@ async def test_the_lock_of_the_row_decides_between_senders_and_the_end_of_a_roun
             await tables.write(rounds.end(update, ENDED, 3.0))
         assert await tables.value("SELECT state FROM effactor_runs") == "running"
         assert await tables.value("SELECT ended FROM effactor_rounds") == 1
-        assert await tables.value("SELECT n FROM effactor_inbox") == 3
+        assert await tables.value("SELECT n FROM effactor_inbox WHERE n > 0") == 3
 
 
 def test_a_round_that_begins_at_once_is_a_new_round_for_the_next_owner_too() -> None:

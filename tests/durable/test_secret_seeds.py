@@ -202,9 +202,10 @@ async def test_runs_with_equal_ids_and_keys_draw_other_values(
             await until(lambda: DRAWN.keys() >= {"outbox", "round 1", "round 2"})
         stores.append(dict(DRAWN))
     ours, theirs = stores
-    # The label after `Again` is a hash of the secret, so only those keys can differ.
+    # The label after `Again` is a hash of the secret, and so is that of a run which the handler of
+    # a step's message starts. Only those keys can differ.
     other_keys = {name for name in ours if ours[name].key != theirs[name].key}
-    assert other_keys == {"again 1", "again 2", "cron 1"}
+    assert other_keys == {"again 1", "again 2", "cron 1", "outbox"}
     everything = [*ours.values(), *theirs.values()]
     assert len({drawn.uuid for drawn in everything}) == len(everything)
     assert len({drawn.number for drawn in everything}) == len(everything)

@@ -47,6 +47,7 @@ from effactor_interpreters.durable.sql import (
     waiting_signals,
 )
 from effactor_interpreters.durable.sql.replica import Replica
+from effactor_interpreters.durable.sql.round_seeds import PreviousRound
 from effactor_interpreters.durable.sql.run_ownership import Ownership
 from effactor_interpreters.storage import actor_leases, checkpoints, outbox, store, timers
 from effactor_interpreters.storage.transactions import Transaction, execute
@@ -254,17 +255,17 @@ def of_requests() -> dict[str, Transaction[Any]]:
         "admit signal": admission.admit(["bulk"], 2),
     }
     for run in "small", "big", "import 5":
-        signal = inbox.NewItem(run, "signal", "job", "1")
+        signal = inbox.NewItem(run, "signal", "job", "1", seed="seed")
         transactions |= {
             f"last request of {run}": execute(admitter._READ_LAST_OF_RUNS, [run]),
             f"arrivals of {run}": execute(admitter._READ_ARRIVALS, run, 10**9),
             f"request start of {run}": request_table.request_start(run, CALL, NOW),
-            f"request signal of {run}": request_table.request_signal(signal, "key", "seed", NOW),
+            f"request signal of {run}": request_table.request_signal(signal, "key", NOW),
         }
     transactions["request start of new"] = request_table.request_start("new", CALL, NOW)
     for run in "small", "bulk", "new":
-        signal = inbox.NewItem(run, "signal", "job", "1")
-        request = request_table.request_round(signal, "key", CALL, "seed", NOW)
+        signal = inbox.NewItem(run, "signal", "job", "1", seed="seed")
+        request = request_table.request_round(signal, "key", CALL, NOW)
         transactions[f"request round of {run}"] = request
     return transactions
 
@@ -274,7 +275,7 @@ def of_run(run: str, values: Values) -> dict[str, Transaction[Any]]:
     ownership = Ownership(run, "ada", 1)
     event = JournalEvent(1, NOW, "step", is_settled=True)
     update = journal.RunUpdate(ownership, 0, [], "[]", [1], 1, [progress_log.Batch(10**9, ["1"])])
-    signal = inbox.NewItem(run, "signal", "job", "1")
+    signal = inbox.NewItem(run, "signal", "job", "1", seed="seed")
     request = permits.PermitRequest(Limit(run, 1), run, "ticket", NOW)
     transactions: dict[str, Transaction[Any]] = {
         "append": journal.append(update, NOW, resets_crashes=True),
@@ -284,7 +285,7 @@ def of_run(run: str, values: Values) -> dict[str, Transaction[Any]]:
         "crash": run_ownership.attribute_crash("ada", [run]),
         "signal": inbox.deliver(signal, "new key", NOW),
         "repeated signal": inbox.deliver(signal, "key 5", NOW),
-        "signal with start": rounds.deliver(signal, "new key", CALL, "seed", NOW),
+        "signal with start": rounds.deliver(signal, "new key", CALL, NOW),
         "new items": inbox.read_items(run, 10**9),
         "next signals": inbox.read_signals(run, "job", 10**9),
         "oldest items": inbox.read_oldest(run),
@@ -305,7 +306,8 @@ def of_run(run: str, values: Values) -> dict[str, Transaction[Any]]:
         "queued tickets": own_permits.queued_tickets([run]),
     }
     if run != "long":  # these rightly handle all of its events or its awaited children
-        ended = rounds.RoundEnd(ENDING, 1, [], has_read=True, next_seed="seed")
+        signals = PreviousRound(last_read=JournalEvent(1, NOW, "signal", "job"))
+        ended = rounds.RoundEnd(ENDING, 1, signals, "seed")
         transactions["step"] = journal.append_one(update._replace(events=[event]))
         transactions["end of round"] = rounds.end(update, ended, NOW)
         transactions["cancel children"] = children.cancel_all(run, ENDING, NOW)

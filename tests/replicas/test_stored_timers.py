@@ -614,7 +614,7 @@ async def test_storing_the_next_tick_does_not_deadlock_with_a_commit_that_cancel
         await system.ask(ADA, every(DAY))
         [[tick]] = await query(system, "SELECT id FROM effactor_outbox")
         channel = outbox.HeldChannel("diary/ada", "timer job", "", "")
-        next_tick = partial(timers.schedule_next_tick, channel, tick, "0" * 32, 0)
+        next_tick = partial(timers.schedule_next_tick, channel, tick, 1, 0)
         database: Any = store_of(system).database
         commit = await vars(database)["_connect"]()
         try:

@@ -86,6 +86,10 @@ class _SendsOfCall:
         refuse_in_checkpoint("publish")
         self._pass_home(partial(free_publish, topic, message, key=key))
 
+    def new_run_id(self, program: str) -> str:
+        # The seed of the message stays at home, so after a restore such a run has another id.
+        return self.sender.system.world.identity()
+
     def start(self, run: str, call: AnyProgram, as_task: Callable[[], None]) -> None:
         refuse_in_checkpoint("free_start")
         self._pass_home(partial(free_start, call, id=run))

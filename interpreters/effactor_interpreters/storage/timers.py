@@ -10,6 +10,8 @@ Invariants:
   the entry of a message, knows that the timer was neither replaced nor cancelled.
 * Each tick has a new id, which is the id of its message. So the actor's stored reply keeps a tick
   from being applied twice.
+* The ids of a periodic timer count its intervals, also those that were missed. So after a restore
+  of the database, a tick has the id that it had before, and a later tick has no lost tick's id.
 * The timers of one actor are claimed one at a time, the earliest first. So they ring in order after
   a downtime, and one actor's backlog does not delay other actors.
 * Due times are on the database's clock. The clock of a process only measures how much of a delay
@@ -24,6 +26,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
 from zlib import crc32
 
 from effactor_interpreters.storage import outbox
+from effactor_interpreters.storage.message_seeds import with_seed_of
 from effactor_interpreters.storage.outbox import TIMER_PREFIX
 from effactor_interpreters.storage.transactions import as_key, execute
 
@@ -31,7 +34,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.storage.outbox import HeldChannel
     from effactor_interpreters.storage.transactions import Transaction
 
-_ID: Final = re.compile(r"timer-(\w{8})-(\w{0,16})-(\w{32})")
+_ID: Final = re.compile(r"timer-(\w{8})-(\w{0,16})-([0-9a-f]{32})")
 
 _SET_CHANNEL: Final = """
     INSERT INTO effactor_channels (sender, receiver, needs, holder, expires, length)
@@ -54,9 +57,12 @@ _DELETE_ALL_ENTRIES: Final = f"DELETE FROM effactor_outbox WHERE {_OF_ACTOR}"  #
 _REFRESH_CHANNEL: Final = """
     UPDATE effactor_channels SET needs = $3 WHERE sender = $1 AND receiver = $2
 """
-_REFRESH_EQUAL_ENTRY: Final = """
-    UPDATE effactor_outbox SET needs = $4, body = $5
-    WHERE sender = $1 AND receiver = $2 AND state = 'waiting' AND {POSITION}(id, $3) = 1 RETURNING 1
+_READ_EQUAL_ENTRY: Final = """
+    SELECT body FROM effactor_outbox
+    WHERE sender = $1 AND receiver = $2 AND state <> 'set_aside' AND {POSITION}(id, $3) = 1
+"""
+_REFRESH_ENTRY: Final = """
+    UPDATE effactor_outbox SET needs = $3, body = $4 WHERE sender = $1 AND receiver = $2
 """
 _MOVE_TO_NEXT_TICK: Final = """
     UPDATE effactor_outbox SET id = $4, at = $5, attempts = 0, error = ''
@@ -98,6 +104,11 @@ class TimerId(NamedTuple):
     @property
     def text(self) -> str:
         return f"timer-{self.owner}-{self.schedule}-{self.tick}"
+
+    def after(self, intervals: int) -> TimerId:
+        """Return the id of the tick that is so many *intervals* later."""
+        number = (int(self.tick, 16) + intervals) % 16**32
+        return self._replace(tick=f"{number:032x}")
 
     def belongs_to(self, path: str) -> bool:
         return self.owner == _checksum(path)
@@ -141,12 +152,13 @@ def apply(actor: str, version: int, change: TimerChange, now: float) -> Transact
         return
     if change.id.schedule:
         # An equal periodic timer keeps its schedule, or daily deploys would put off a weekly job.
+        # It keeps its seed too, so that its ticks send the same ids after a restore.
         # We still store it again, because it may outlive the old names of its classes.
         any_tick = change.id._replace(tick="").text
         yield from execute(_REFRESH_CHANNEL, *channel, change.needs)
-        if (
-            yield from execute(_REFRESH_EQUAL_ENTRY, *channel, any_tick, change.needs, change.body)
-        ):
+        for [old_body] in (yield from execute(_READ_EQUAL_ENTRY, *channel, any_tick)):
+            body = with_seed_of(old_body, change.body)
+            yield from execute(_REFRESH_ENTRY, *channel, change.needs, body)
             return
     [[due]] = yield from execute(_SET_CHANNEL, *channel, change.needs, now, change.due - now)
     yield from execute(_DELETE_ENTRY, *channel)
@@ -166,12 +178,15 @@ def is_set(actor: str, message_id: str) -> Transaction[bool]:
 
 
 def schedule_next_tick(
-    channel: HeldChannel, delivered: str, tick: str, due: float
+    channel: HeldChannel, delivered: str, intervals: int, due: float
 ) -> Transaction[None]:
-    """Replace the tick with the id *delivered* by the next one, unless the timer has changed."""
+    """Replace the tick with the id *delivered* by the one that is so many *intervals* later.
+
+    Do nothing if the timer has changed.
+    """
     last_id = TimerId.parse(delivered)
     assert last_id is not None
-    next_id = last_id._replace(tick=tick).text
+    next_id = last_id.after(intervals).text
     key = (channel.sender, channel.receiver)
     yield from execute(outbox.LOCK_CHANNEL, *key)
     for [needs] in (yield from execute(_MOVE_TO_NEXT_TICK, *key, delivered, next_id, due)):

@@ -133,7 +133,8 @@ class Requests:
         seed: The run's seed, from which we derive random draws and step keys.
         progress: The encoded value of the latest `free_progress`, or None.
         new_progress: The encoded values of all `free_progress` calls since the current event.
-        has_read_signal: Whether the program has received a user's signal, or set one aside.
+        last_read_signal: The latest user's signal that the program has received or set aside.
+        awaited_names: The names of all users' signals for which the program has waited.
         unusable_signal: The signal that has made the run stuck, for example because its class no
             longer exists; or None.
     """
@@ -152,7 +153,8 @@ class Requests:
         self.seed: str = ""
         self.progress: str | None = None
         self.new_progress: Final[list[str]] = []
-        self.has_read_signal: bool = False
+        self.last_read_signal: JournalEvent | None = None
+        self.awaited_names: Final[set[str]] = set()
         self.unusable_signal: JournalEvent | None = None
         self._run = run
         self._recorder = recorder
@@ -394,7 +396,8 @@ class Requests:
                 self._run.refuse(str(error))
                 return
             self._unread[name].popleft()
-            self.has_read_signal |= not is_reserved(name)
+            if not is_reserved(name):
+                self.last_read_signal = signal
             if not self._unread[name]:
                 del self._unread[name]
             if value is not WRONG_SIGNAL_TYPE:
@@ -648,6 +651,7 @@ class Requests:
         except (TypeError, ImportError) as error:
             request.die(error)
         else:
+            self.awaited_names.add(request.operation.name)
             self._run.on_signal_awaited(request.operation.name)
             self._begin_wait(request, branch, shared_key)
 

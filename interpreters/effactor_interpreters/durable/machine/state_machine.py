@@ -489,9 +489,14 @@ class Machine:
         return self._requests.waits_only_for_children
 
     @property
-    def has_read_signal(self) -> bool:
-        """Whether the program has received a user's signal, or skipped one of the wrong type."""
-        return self._requests.has_read_signal
+    def last_read_signal(self) -> JournalEvent | None:
+        """The latest user's signal that the program has received, or skipped for its type."""
+        return self._requests.last_read_signal
+
+    @property
+    def awaited_names(self) -> set[str]:
+        """The names of all users' signals for which the program has waited."""
+        return self._requests.awaited_names
 
     @property
     def has_output(self) -> bool:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import math
 from collections.abc import Mapping
+from dataclasses import replace
 from inspect import signature
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast, final
 
@@ -20,7 +21,7 @@ from effactor.programs._errors import Failed, RunSuspended, UnhandledEffect
 from effactor.programs._exits import Died, Succeeded
 from effactor.programs._operation import Operation
 from effactor.programs._program import pure
-from effactor.programs._step_keys import KeyedWork, KeyScope
+from effactor.programs._step_keys import KeyedWork, KeyScope, SeededId
 from effactor.programs._structure import is_program
 from effactor.topics._errors import Undecodable, Unencodable
 from effactor_interpreters.durable.performing.checkpoints import StepCheckpoints
@@ -43,6 +44,7 @@ from effactor_interpreters.storage.values import STORED_VALUE
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
+    from effactor.actors._envelope import SendOptions
     from effactor.actors._ref import ActorRef
     from effactor.programs._exits import Exit
     from effactor.programs._program import Program
@@ -136,6 +138,7 @@ class Performer:
             raise asyncio.CancelledError
         trace = continued_with_links(self._system.carrier, step.trace)
         work = KeyedWork(step.key, self._values.digest, checkpoints)
+        work.seed = step.seed
         task = asyncio.current_task()
         try:
             with KeyScope(work).entered(), using_values(trace):
@@ -254,15 +257,15 @@ class Performer:
             # step's outcome.
             return pure(operation.effect).bind(self._call_handler).named(name)
         if isinstance(operation, AskEphemeral):
-            options = with_default_id(operation.options, step.key)
+            options = _options_of(step, operation.options)
             return AskEphemeral(operation.actor, operation.message, operation.time_limit, options)
         if isinstance(operation, Tell):
             # Send the tell as an ask, so that the step waits until the message is handled.
             # Otherwise a crash could lose the message while it is in the mailbox.
-            options = with_default_id(operation.options, step.key)
+            options = _options_of(step, operation.options)
             return Ask(operation.ref, operation.message, math.inf, options)
         if isinstance(operation, Ask):
-            options = with_default_id(operation.options, step.key)
+            options = _options_of(step, operation.options)
             return Ask(operation.ref, operation.message, operation.time_limit, options)
         return cast("Program[Any, Any]", operation)
 
@@ -272,6 +275,14 @@ class Performer:
                 answer = function(effect)
                 return answer if is_program(answer) else free_call(_identity, answer)
         raise UnhandledEffect(effect)
+
+
+def _options_of(step: DurableStep, chosen: SendOptions | None) -> SendOptions:
+    """Return the options for the message of *step*. Its id is the step's key by default."""
+    if chosen is not None and chosen.id and step.seed:
+        # Another step may use the same id once the receiver has forgotten it.
+        return replace(chosen, id=SeededId.of(chosen.id, f"{step.seed}/{step.key}"))
+    return with_default_id(chosen, step.key)
 
 
 def _identity(answer: object) -> object:

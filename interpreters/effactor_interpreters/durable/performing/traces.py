@@ -16,14 +16,13 @@ Invariants:
 
 from __future__ import annotations
 
-import json
 from collections import deque
 from contextlib import contextmanager
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Final, TypeAlias, final
+from typing import TYPE_CHECKING, Final, TypeAlias, final
 
-from effactor._internal.quoting import class_of
 from effactor_interpreters.durable.records.events import comes_before, to_json
+from effactor_interpreters.durable.records.signal_seeds import SEED_HEADER, headers_in
 from effactor_interpreters.fibers.spans import CurrentSpan
 
 if TYPE_CHECKING:
@@ -43,18 +42,9 @@ _MAX_SIGNALS: Final = 100  # how many received signals a run remembers for span 
 
 def _link_to(headers: TraceHeaders) -> str:
     """Encode a link to the span that *headers* identify. Return "" if there is no span."""
-    link = {name: value for name, value in headers.items() if name not in {_LINKS, "baggage"}}
+    left_out = {_LINKS, SEED_HEADER, "baggage"}
+    link = {name: value for name, value in headers.items() if name not in left_out}
     return to_json(link) if link else ""
-
-
-def _decoded(text: str) -> TraceHeaders:
-    try:
-        headers: Any = json.loads(text)
-    except (ValueError, RecursionError):
-        return {}
-    if class_of(headers) is not dict:
-        return {}
-    return {name: value for name, value in headers.items() if isinstance(value, str)}
 
 
 def _with_links(headers: TraceHeaders, links: list[str]) -> TraceHeaders:
@@ -78,7 +68,7 @@ def continued_with_links(carrier: Carrier, headers: TraceHeaders) -> Carried:
     values = carrier.with_trace_from(headers)
     tracer = carrier.tracer
     if tracer is not None and _LINKS in headers:
-        links = [_decoded(link) for link in headers[_LINKS].splitlines()]
+        links = [headers_in(link) for link in headers[_LINKS].splitlines()]
         contexts = [carrier.with_trace_from(link)[tracer.variable] for link in links]
         values[tracer.variable] = tracer.for_next_span(values[tracer.variable], links=contexts)
     return values
@@ -133,7 +123,7 @@ class RunTrace:
         The headers come from the event *start*, or else from *of_call*. If we have to create a span
         for the run, the returned event contains the new span's headers.
         """
-        self._headers = _decoded(start.detail) or of_call
+        self._headers = headers_in(start.detail) or of_call
         # Check whether the client has already created the `start` span, as it usually has. The span
         # is missing for a child run, after a restart with `Again`, or if the client had no tracing.
         has_span = bool(self._headers) and _LINKS not in self._headers
@@ -156,7 +146,7 @@ class RunTrace:
         for earlier in list(self._signals):
             if earlier.has_step and comes_before(earlier.position, position):
                 self._signals.remove(earlier)
-        link = _link_to(_decoded(signal.detail))
+        link = _link_to(headers_in(signal.detail))
         if link:
             self._signals.append(_ReceivedSignal(position, link))
 

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
     from effactor.coordination._handle import CoordinationHandle
     from effactor.programs._program import Program
-    from effactor_interpreters.runtime.state.world import World
+    from effactor_interpreters.storage.message_seeds import IdSource
     from effactor_interpreters.storage.values import Values
 
 
@@ -136,10 +136,10 @@ class Programs:
         self._signature_of(where, program)
 
     def first_call(
-        self, where: str, program: object, world: World, trace: dict[str, str] | None
+        self, where: str, program: object, ids: IdSource, trace: dict[str, str] | None
     ) -> ProgramCall:
         """Check and encode the call of a run that no workflow starts, with a new seed."""
-        return self.call_of(where, program, first_seed(world), trace)
+        return self.call_of(where, program, first_seed(ids), trace)
 
     def call_of(
         self,

@@ -6,8 +6,9 @@ run's arguments, so a replay draws the same values.
 Invariants:
 
 * Only the label is part of keys and ids. Nothing displays the secret.
-* A secret comes from the operating system, or is a hash of the secret of the run before it: the
-  parent, or the run that returned `Again`. It never follows from an id or a key alone.
+* A secret comes from the operating system, or is a hash of the secret of what has led to the run:
+  its parent, the run that returned `Again`, a stored signal or a stored message. It never follows
+  from an id or a key alone.
 * Each draw is a hash of the whole seed. So a draw reveals neither the seed nor another draw.
 
 Rejected: a new secret from the operating system for a child or after `Again`. A replay must encode
@@ -22,6 +23,7 @@ from typing import TYPE_CHECKING, Final
 
 if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.world import World
+    from effactor_interpreters.storage.message_seeds import IdSource
 
 DRAW_BITS: Final = 128
 
@@ -33,20 +35,29 @@ _LONG_LABEL_DIGITS: Final = 16
 _SECRET: Final = re.compile(rf"(?<=[0-9a-f]{{{_LABEL_DIGITS}}})-[0-9a-f]+")
 
 
-def first_seed(world: World) -> str:
+def first_seed(ids: IdSource) -> str:
     """Return a new seed for a run that is started from outside of a workflow."""
-    return f"{world.identity()[:_LABEL_DIGITS]}-{world.secret()}"
+    return f"{ids.identity()[:_LABEL_DIGITS]}-{ids.secret()}"
 
 
 def seed_of_round(world: World) -> str:
-    """Return a new seed for a round that a signal starts."""
+    """Return a new seed for a signal, which the round that it begins will get."""
     return f"{world.identity()[-_LONG_LABEL_DIGITS:]}-{world.secret()}"
 
 
 def seed_after_again(seed: str) -> str:
     """Derive the seed with which a run continues after it has returned `Again`."""
-    label = derived(seed, "label after Again").hex()[:_LONG_LABEL_DIGITS]
-    return f"{label}-{derived(seed, 'secret after Again').hex()}"
+    return _seed_under_same_id(seed, "after Again")
+
+
+def seed_of_further_round(seed: str, rounds: int, seed_of_last_read: str) -> str:
+    """Derive the seed of a round from that of a signal which has begun *rounds* rounds before."""
+    return _seed_under_same_id(seed, f"after {rounds} rounds and {seed_of_last_read}")
+
+
+def _seed_under_same_id(seed: str, occasion: str) -> str:
+    label = derived(seed, f"label {occasion}").hex()[:_LONG_LABEL_DIGITS]
+    return f"{label}-{derived(seed, f'secret {occasion}').hex()}"
 
 
 def seed_of_child(parent_seed: str, key: str) -> str:

@@ -14,6 +14,7 @@ These modules define SQL transactions, and do no I/O:
   timeout; how many unread signals a run holds
 * `commands`: any process creates, repairs, terminates and prunes runs; a start with a used id
 * `rounds`: a signal with `start=` begins a run under a used id; when the next round begins
+* `round_seeds`: a round gets the seed of its first signal, and so keeps its keys after a restore
 * `waiting_signals`: logs and counts the signals that an ended round has left
 * `request_table`: a start or a signal with `connection=` only leaves a request; what still waits
 * `admission`: performs the committed requests, or sets them aside

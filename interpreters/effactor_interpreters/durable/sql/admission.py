@@ -221,10 +221,10 @@ def _start(request: _Start) -> Transaction[None]:
 
 def _signal(request: _Signal, after_end: dict[str, None]) -> Transaction[None]:
     """Deliver a signal. Add its id to *after_end* if it has no `start=`, and its round is over."""
-    item = NewItem(request.run, "signal", request.name, request.body, request.link)
+    item = NewItem(request.run, "signal", request.name, request.body, request.link, request.seed)
     if request.start is not None:
         try:
-            yield from rounds.deliver(item, request.key, request.start, request.seed, request.at)
+            yield from rounds.deliver(item, request.key, request.start, request.at)
         except ValueError:
             raise _Refused("the id was started without start= in the meantime") from None
         return
@@ -240,7 +240,7 @@ def _signal(request: _Signal, after_end: dict[str, None]) -> Transaction[None]:
         if request.key is not None:
             yield from inbox.add_key(item, run.inbox_count + 1, request.key, request.at)
     else:
-        yield from rounds.deliver_after_end(item, request.key, run, request.seed, request.at)
+        yield from rounds.deliver_after_end(item, request.key, run, request.at)
         after_end[request.run] = None
 
 

@@ -158,12 +158,9 @@ def request_start(run: str, call: ProgramCall, now: float) -> Transaction[None]:
             raise IdTaken(StartedRun(text, digest, has_failed=state == "failed"))
 
 
-def request_signal(item: NewItem, key: str | None, seed: str, now: float) -> Transaction[bool]:
-    """Request a signal without `start=`. Return False if the run has ended, and lacks the key.
-
-    *seed* is for the next round, in case the current round ends before the commit.
-    """
-    values = _columns_of_signal(item, key, seed, now)
+def request_signal(item: NewItem, key: str | None, now: float) -> Transaction[bool]:
+    """Request a signal without `start=`. Return False if the run has ended, and lacks the key."""
+    values = _columns_of_signal(item, key, now)
     if (yield from execute(_INSERT_SIGNAL_IF_UNFINISHED, *values)):
         return True
     keys = (None, None) if key is None else (as_key(key), json.dumps(key))
@@ -177,14 +174,14 @@ def request_signal(item: NewItem, key: str | None, seed: str, now: float) -> Tra
 
 
 def request_round(
-    item: NewItem, key: str | None, start: ProgramCall, seed: str, now: float
+    item: NewItem, key: str | None, start: ProgramCall, now: float
 ) -> Transaction[None]:
     """Request a signal with `start=`."""
     for [text] in (yield from execute(_READ_SINGLE_CALL, item.run, _HAS_REQUESTED_START)):
         raise rounds.no_rounds_error(item.run, text)
     if key is not None and (yield from inbox.has_key(item.run, key)):
         return  # leave no request, because later calls would take it for the beginning of a round
-    values = (*_columns_of_signal(item, key, seed, now), *_columns_of(start))
+    values = (*_columns_of_signal(item, key, now), *_columns_of(start))
     yield from execute(_INSERT_ROUND, *values, _HAS_REQUESTED_ROUND)
 
 
@@ -192,7 +189,7 @@ def _columns_of(call: ProgramCall) -> tuple[str, ...]:
     return call.name, as_text(call.text), call.digest, call.body
 
 
-def _columns_of_signal(item: NewItem, key: str | None, seed: str, now: float) -> tuple[object, ...]:
+def _columns_of_signal(item: NewItem, key: str | None, now: float) -> tuple[object, ...]:
     # A key may contain NUL, which Postgres rejects. JSON escapes it, and admission can undo that.
     stored_key = None if key is None else json.dumps(key)
-    return item.run, now, item.key, item.body, item.link, stored_key, seed
+    return item.run, now, item.key, item.body, item.link, stored_key, item.seed

@@ -21,7 +21,8 @@ Invariants:
 * Senders and the owner decide under the lock of the run's row, so one round runs at a time.
 * Each signal is read once, or is still waiting. Signals of one name keep their order.
 * A cancellation never reaches a later round.
-* Each round has its own seed, and so its own step keys.
+* Each round has its own seed, and so its own step keys. It comes from the first signal that waits:
+  see `round_seeds`.
 * `prune` keeps a waiting signal, its id and its key.
 """
 
@@ -38,6 +39,7 @@ from effactor_interpreters.durable.records.formats import (
 from effactor_interpreters.durable.records.programs import ProgramCall
 from effactor_interpreters.durable.sql import commands, inbox, journal
 from effactor_interpreters.durable.sql.inbox import DeliveryOutcome
+from effactor_interpreters.durable.sql.round_seeds import PreviousRound, take_seed
 from effactor_interpreters.durable.sql.run_formats import (
     IS_READABLE,
 )
@@ -45,8 +47,6 @@ from effactor_interpreters.durable.sql.run_ownership import AS_NEW_RUN, HAS_NEVE
 from effactor_interpreters.storage.transactions import as_text, execute
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
-
     from effactor_interpreters.durable.machine.state_machine import Ending
     from effactor_interpreters.durable.records.events import JournalEvent
     from effactor_interpreters.durable.sql.inbox import NewItem
@@ -160,35 +160,36 @@ def no_rounds_error(run: str, call_text: str) -> ValueError:
 
 
 def deliver(
-    item: NewItem, key: str | None, start: ProgramCall, seed: str, now: float
+    item: NewItem, key: str | None, start: ProgramCall, now: float
 ) -> Transaction[DeliveryOutcome]:
-    """Store a signal. If no round is active under the id, start one with *start* and *seed*."""
+    """Store a signal. If no round is active under the id, start one with *start*."""
     run = item.run
-    call = start.with_seed(seed)
-    found = yield from _lock_or_create(run, call, now)
+    found = yield from _lock_or_create(run, start.with_seed(item.seed), now)
     if found is not None and found.next_round is None:
         raise no_rounds_error(run, found.call)
     number = 1 if found is None else found.inbox_count + 1
     if key is not None and not (yield from inbox.add_key(item, number, key, now)):
         return DeliveryOutcome(is_stored=True)
-    text = as_text(call.text)
+    text = as_text(start.text)
     yield from execute(_STORE_START, run, start.name, text, start.digest, start.body)
-    if found is None:
-        yield from execute(_BEGIN_FIRST_ROUND, run)
-    elif found.is_unfinished:
+    if found is not None and found.is_unfinished:
         if found.next_round == "no":
             yield from execute(_SET_NEXT_ROUND, run, "yes")
         return DeliveryOutcome(is_stored=True, number=(yield from inbox.send(item, now)))
+    yield from inbox.insert(run, [item.numbered(number, now, has_rounds=True)])
+    next_round = yield from take_seed(run, PreviousRound(), item.seed)
+    if found is None:
+        yield from execute(_BEGIN_FIRST_ROUND, run)
     else:
+        call = start.with_seed(next_round.seed)
         yield from execute(_BEGIN_AFTER_PAUSE, run, call.name, text, call.digest, now, number)
         yield from journal.delete([run])
         yield from journal.write_one_for_each({run: journal.start_event(call, now)})
-    yield from inbox.insert(run, [item.numbered(number, now)])
     return DeliveryOutcome(is_stored=True, number=number, has_begun_round=True)
 
 
 def deliver_after_end(
-    item: NewItem, key: str | None, ended: LockedRun, seed: str, now: float
+    item: NewItem, key: str | None, ended: LockedRun, now: float
 ) -> Transaction[None]:
     """Store a signal without `start=`, whose round has ended between the call and its commit.
 
@@ -196,13 +197,13 @@ def deliver_after_end(
     cancelled or terminated, it waits for a signal with `start=`. The id must not have had *key*.
     """
     for start in (yield from execute(_READ_NEXT_START, item.run)):
-        yield from deliver(item, key, readable(ProgramCall(*start)), seed, now)
+        yield from deliver(item, key, readable(ProgramCall(*start)), now)
         return
     number = ended.inbox_count + 1
     if key is not None:
         yield from inbox.add_key(item, number, key, now)
     yield from execute("UPDATE effactor_runs SET inbox_count = $2 WHERE id = $1", item.run, number)
-    yield from inbox.insert(item.run, [item.numbered(number, now)])
+    yield from inbox.insert(item.run, [item.numbered(number, now, has_rounds=True)])
 
 
 def _lock_or_create(run: str, call: ProgramCall, now: float) -> Transaction[LockedRun | None]:
@@ -222,16 +223,14 @@ class RoundEnd(NamedTuple):
 
     Attributes:
         number: The next free event number.
-        unread: The signals in its journal that the program has not received.
-        has_read: Whether the program has received a signal, or set one aside.
-        next_seed: The seed for the next round.
+        signals: What the program has done with its signals.
+        spare_seed: A new seed for the next round, in case that of its first signal is damaged.
     """
 
     ending: Ending
     number: int
-    unread: Sequence[JournalEvent]
-    has_read: bool
-    next_seed: str
+    signals: PreviousRound
+    spare_seed: str
 
 
 def end(update: journal.RunUpdate, ended: RoundEnd, now: float) -> Transaction[list[JournalEvent]]:
@@ -246,14 +245,16 @@ def end(update: journal.RunUpdate, ended: RoundEnd, now: float) -> Transaction[l
     start = yield from _close_round(run, ended.ending, now)
     yield from inbox.delete(run, update.inbox_fed)
     update = update._replace(inbox_fed=[])
-    accepted = {"yes", "if_read"} if ended.has_read else {"yes"}
+    unread = ended.signals.unread
+    accepted = {"yes"} if ended.signals.last_read is None else {"yes", "if_read"}
     is_wanted = found is not None and found.next_round in accepted
-    if is_wanted and start is not None and (ended.unread or (yield from inbox.has_items(run))):
-        call = start.with_seed(ended.next_seed)
-        events = yield from journal.continue_as_new(update, call, ended.unread, now)
+    if is_wanted and start is not None and (unread or (yield from inbox.has_items(run))):
+        next_round = yield from take_seed(run, ended.signals, ended.spare_seed)
+        call = start.with_seed(next_round.seed)
+        events = yield from journal.continue_as_new(update, call, next_round.unread, now)
         yield from execute(_BEGIN_AT_ONCE, run, call.name, call.text, call.digest, now)
         return events
-    yield from inbox.put_back(run, ended.unread)
+    yield from inbox.put_back(run, unread)
     yield from journal.end(update, ended.ending, ended.number, [], now, keeps_inbox=True)
     return []
 

@@ -41,6 +41,7 @@ def new_scope(envelope: MessageEnvelope, key: StepKey, cell: Cell) -> KeyScope:
         subject = partial(_receiver_and_message, envelope.cell, type(cell.actor), envelope.message)
         work = KeyedWork(key, digest, records, subject)
     work.step = envelope.progress
+    work.seed = envelope.seed
     return KeyScope(work, outer=envelope.sender_scope)
 
 

@@ -26,6 +26,7 @@ from effactor.actors._message import is_declared
 from effactor.actors._ref import ActorRef
 from effactor.actors._virtual import ROOT, VirtualId, is_actor_class, kind_of
 from effactor.programs._names import name_of
+from effactor.programs._step_keys import SeededId
 from effactor.topics._codecs import Codec, Encoded
 from effactor.topics._errors import Undecodable
 from effactor.topics._topic import Topic
@@ -37,6 +38,7 @@ from effactor_interpreters.runtime.state.dead_letters import LATE
 from effactor_interpreters.runtime.topics.subscriptions import StoredPublisher
 from effactor_interpreters.runtime.topics.system_topics import Topics, topics_of
 from effactor_interpreters.storage.errors import StoreFailed
+from effactor_interpreters.storage.message_seeds import new_seed, without_seeds
 from effactor_interpreters.storage.needs import Need
 from effactor_interpreters.storage.outbox import NewEntry, describe_damage
 from effactor_interpreters.storage.records import R, record_from
@@ -50,7 +52,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.held_sends import TimerRequest
     from effactor_interpreters.runtime.state.system import System
-    from effactor_interpreters.runtime.state.world import World
+    from effactor_interpreters.storage.message_seeds import IdSource
     from effactor_interpreters.storage.outbox import OutboxEntry
 
 _CODEC: Final = Codec()
@@ -65,7 +67,7 @@ class StartEncoder(Protocol):
         ...
 
     def first_call(
-        self, where: str, program: object, world: World, trace: dict[str, str] | None
+        self, where: str, program: object, ids: IdSource, trace: dict[str, str] | None
     ) -> Sequence[str]:
         """Encode a program call as strings, starting with the program's name.
 
@@ -123,6 +125,7 @@ class _StoredTell(NamedTuple):
     message: object
     options: dict[str, Any]
     expires: float | None
+    seed: str = ""
 
 
 class _StoredTimer(NamedTuple):
@@ -132,6 +135,7 @@ class _StoredTimer(NamedTuple):
     message: object
     options: dict[str, Any]
     interval: float | None
+    seed: str = ""
 
 
 class _StoredPublish(NamedTuple):
@@ -202,18 +206,23 @@ class Receivers:
             return Need("virtual", kind)
         return Need("virtual", kind, encoding_of(self._system).values.stored_name(cls) or "")
 
-    def tell_entry(self, need: Need, path: str, message: object, options: SendOptions) -> NewEntry:
+    def tell_entry(
+        self, need: Need, path: str, message: object, options: SendOptions, ids: IdSource
+    ) -> NewEntry:
         """Encode a message for an actor, or raise `Unencodable`."""
-        message_id = options.id or self._system.world.identity()
+        message_id = str(options.id or ids.identity())
         options = replace(options, id=message_id)
         fields = {name: getattr(options, name) for name in _STORED_OPTIONS}
         fields["headers"] = {**self._system.carrier.headers(), **options.headers}
         expires = None
         if options.time_to_live is not None:  # time spent in the outbox counts towards the limit
             expires = self._system.world.now().timestamp() + to_seconds(options.time_to_live)
-        return self._entry(need, path, message_id, _StoredTell(path, message, fields, expires))
+        tell = _StoredTell(path, message, fields, expires, new_seed(ids))
+        return self._entry(need, path, message_id, tell)
 
-    def new_timer(self, actor: Cell, timer: TimerRequest, correlation_id: str | None) -> NewTimer:
+    def new_timer(
+        self, actor: Cell, timer: TimerRequest, correlation_id: str | None, ids: IdSource
+    ) -> NewTimer:
         """Encode a timer of a persistent *actor*, or raise `Unencodable`."""
         system = self._system
         values = encoding_of(system).values_of_actors
@@ -232,7 +241,8 @@ class Receivers:
             options = {"headers": system.carrier.headers(), "correlation_id": correlation_id}
             stored = _StoredTimer(path, timer.message, options, None)
             digest = ""
-        timer_id = TimerId.new(path, digest, system.world.identity())
+        stored = stored._replace(seed=new_seed(ids))
+        timer_id = TimerId.new(path, digest, ids.identity())
         due = system.world.now().timestamp() + timer.seconds
         name = timer.name or timer_id.tick
         return NewTimer(name, due, timer_id, need.text, values.dumps(list(stored)))
@@ -256,7 +266,7 @@ class Receivers:
         self._latest_encoder = programs
         self._encoders.update(dict.fromkeys(programs.names(), programs))
 
-    def start_entry(self, run: str, call: Program[Any, Any, Any]) -> NewEntry | None:
+    def start_entry(self, run: str, call: Program[Any, Any, Any], ids: IdSource) -> NewEntry | None:
         """Encode the start of a run. Return None if the system has never had a `Durable`.
 
         Raises:
@@ -268,7 +278,7 @@ class Receivers:
         if encoder is None:
             return None
         trace = self._system.carrier.headers()
-        encoded = list(encoder.first_call("free_start", call, self._system.world, trace))
+        encoded = list(encoder.first_call("free_start", call, ids, trace))
         start = _StoredStart(run, encoded)
         return self._entry(Need("program", encoded[0]), f"program {name}", run, start)
 
@@ -350,22 +360,26 @@ class Receivers:
         elif need.kind == "topic":
             await self._publish(self._decode(_StoredPublish, body))
         else:
-            await self._tell(need, *self._decode(_StoredTell, body))
+            await self._tell(need, self._decode(_StoredTell, body))
 
     async def send_timer(self, need: Need, entry: OutboxEntry) -> float | None:
         """Like `send`, for a timer. Return its interval in seconds, or None if it rings once."""
         timer = self._decode(_StoredTimer, entry.body)
-        await self._tell(need, timer.path, timer.message, timer.options | {"id": entry.id}, None)
+        options = timer.options | {"id": entry.id}
+        await self._tell(need, _StoredTell(timer.path, timer.message, options, None, timer.seed))
         return timer.interval
 
     def _decode(self, cls: type[R], body: str) -> R:
         """Decode a body. Raise `Undecodable` if another process may be able to do that."""
         try:
             parts = encoding_of(self._system).values_of_actors.loads(body)
-        except Undecodable:
-            if _is_json(body):
-                raise
-            raise DamagedBody from None
+        except Undecodable as error:
+            if not _is_json(body):
+                raise DamagedBody from None
+            # We change the error itself, because it may be marked as due to a later release.
+            error.data = without_seeds(error.data.decode()).encode()
+            error.args = (error.type_name, error.data, error.reason)
+            raise
         try:
             return record_from(cls, parts)
         except ValueError:
@@ -378,9 +392,8 @@ class Receivers:
         if confirmation is not None:
             await confirmation
 
-    async def _tell(
-        self, need: Need, path: str, message: object, fields: dict[str, Any], expires: float | None
-    ) -> None:
+    async def _tell(self, need: Need, tell: _StoredTell) -> None:
+        path, message, fields, expires, seed = tell
         if not _is_path_for(need, path):
             raise DamagedBody
         system = self._system
@@ -390,6 +403,8 @@ class Receivers:
             system.dead_letter(message, self._full_path(path), reason, LATE)
             return
         known = {name: fields[name] for name in _STORED_OPTIONS if name in fields}
+        if seed and known.get("id"):
+            known["id"] = SeededId.of(known["id"], seed)
         options = SendOptions(**known, headers=fields["headers"], time_to_live=time_to_live)
         ref: ActorRef[Any] = ActorRef[Any].at(path)
         cell = receiver(system, ref)

@@ -48,6 +48,10 @@ class SendCollector(Protocol):
     def publish(self, system: System, topic: Topic[Any], message: object, key: Key | None) -> None:
         """Hold back a message to a topic until the commit."""
 
+    def new_run_id(self, program: str) -> str:
+        """Return the unique part of the id of a run for which the handler has chosen none."""
+        ...
+
     def start(self, run: str, call: Program[Any, Any, Any], as_task: Callable[[], None]) -> None:
         """Hold back the start of a run until the commit.
 

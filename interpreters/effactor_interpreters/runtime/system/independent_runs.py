@@ -37,11 +37,15 @@ class ChosenRunIds(Part):
 def start_independent(operation: StartIndependent[str], fiber: Fiber[Sender]) -> str:
     """Start a background run and return its id. Start nothing if the id was used before."""
     system = fiber.owner.system
-    run_id = operation.id or f"{name_of(operation.call)}/{system.world.identity()}"
+    held = held_sends(system)
+    run_id = operation.id
+    if not run_id:
+        name = name_of(operation.call)
+        unique = system.world.identity() if held is None else held.new_run_id(name)
+        run_id = f"{name}/{unique}"
     # Like a fork, the new run inherits the effect handlers of the program that starts it.
     program = AmongHandlers(in_rounds(operation.call), fiber.effects, fiber.table)
     begin = partial(_begin if operation.id is None else _begin_once, system, run_id, program)
-    held = held_sends(system)
     if held is None:
         begin()
     else:
