@@ -262,6 +262,9 @@ async def test_nothing_shows_a_part_of_the_secret_of_a_run(
     engine = await new_engine(request, kind, tmp_path / "shop.db")
     async with engine.process(*PROGRAMS) as durable:
         await draw_in_all_kinds_of_runs(durable)
+        if kind != "temporal":  # the journal of a round has the seed of its signal
+            await durable.signal("rounds", "kind", "round", start=in_rounds())
+            await durable.result("rounds")
         shown = repr([await durable.status(run.id) for run in await durable.runs()])
         if kind != "temporal":  # which has its own pages and commands
             shown += await all_command_output(durable, engine.where)

@@ -78,7 +78,7 @@ class PostgresNode:
     ) -> None:
         """Start an empty server, or a standby of another. *settings* override the usual ones."""
         self._settings = (*_SETTINGS, *settings)
-        self._programs = _programs()
+        self.programs = _programs()
         self._folder = folder
         with socket.create_server(("127.0.0.1", 0)) as free:
             self.port: Final[int] = free.getsockname()[1]
@@ -102,13 +102,13 @@ class PostgresNode:
         (self._folder / "password").write_text(_quick_secret(), encoding="utf-8")
         (self._folder / "password").chmod(0o644)
         options = "--auth=scram-sha-256", "--pwfile=password", "--no-sync", "--no-locale"
-        command = [self._programs / "initdb", "-U", USER, "-E", "UTF8", *options, "data"]
+        command = [self.programs / "initdb", "-U", USER, "-E", "UTF8", *options, "data"]
         if self._open(command, stdout=subprocess.DEVNULL).wait():
             raise RuntimeError("initdb has failed")
 
     def _copy_data(self, primary: PostgresNode) -> None:
         options = "--write-recovery-conf", "--checkpoint=fast", "--no-sync", "--no-manifest"
-        command = [self._programs / "pg_basebackup", "-d", primary.url, "-D", "data", *options]
+        command = [self.programs / "pg_basebackup", "-d", primary.url, "-D", "data", *options]
         if self._open(command).wait():
             raise RuntimeError("pg_basebackup has failed")
 
@@ -131,26 +131,26 @@ class PostgresNode:
     def sql(self, statement: str, url: str | None = None) -> list[str]:
         """Run a statement, and return its rows, with | between their values."""
         address = with_search_path(url or self.url)
-        command = [str(self._programs / "psql"), "-XAtq", "-c", statement, address]
+        command = [str(self.programs / "psql"), "-XAtq", "-c", statement, address]
         return subprocess.check_output(command, text=True).splitlines()
 
     def dump(self, url: str) -> str:
         """Return a database as plain SQL, without the settings and commands of one version."""
-        command = [str(self._programs / "pg_dump"), "--inserts", "--no-owner", "--no-acl", url]
+        command = [str(self.programs / "pg_dump"), "--inserts", "--no-owner", "--no-acl", url]
         lines = subprocess.check_output(command, text=True).splitlines(keepends=True)
         left_out = ("--", "SET ", "\\restrict", "\\unrestrict")
         return "".join(line for line in lines if not line.startswith(left_out))
 
     def run_script(self, script: str, url: str) -> str:
         """Give a script to psql, which continues after an error; return its error output."""
-        command = [str(self._programs / "psql"), "-Xq", url]
+        command = [str(self.programs / "psql"), "-Xq", url]
         return subprocess.run(
             command, input=script, capture_output=True, text=True, check=True
         ).stderr
 
     def start(self) -> None:
         """Start it with the data that it had, and wait until it serves."""
-        command = [str(self._programs / "postgres"), "-D", "data", "-p", str(self.port)]
+        command = [str(self.programs / "postgres"), "-D", "data", "-p", str(self.port)]
         command += self._settings
         with self.log.open("wb") as log:
             self.process = self._open(command, stdout=log, stderr=log)

@@ -1,0 +1,357 @@
+"""After a restore, the work in the backup keeps its keys, and later work gets new ones."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import re
+from contextlib import asynccontextmanager
+from functools import partial
+from typing import TYPE_CHECKING, Any
+
+import pytest
+from durable.restored_shop import SimulatedBackups
+from lives import engine_of, outsider, process, simulated
+
+from effactor import (
+    Actor,
+    ActorSystem,
+    Do,
+    Timeout,
+    free_ask,
+    free_call,
+    free_sleep,
+    free_tell,
+    free_uuid,
+    free_wait_for_signal,
+    program,
+    race,
+    virtual,
+)
+from effactor.actors import SendOptions
+from effactor.durable import Durable
+from effactor.programs import free_start, step_key
+from effactor_interpreters.storage.transactions import execute
+
+if TYPE_CHECKING:
+    from collections.abc import AsyncGenerator
+
+BACKUPS = SimulatedBackups()
+HOUR = 3600
+KEYS: dict[str, list[str]] = {}  # the keys that the provider has got for each invoice
+
+
+async def charge(invoice: str) -> None:
+    KEYS.setdefault(invoice, []).append(step_key())
+
+
+def repeated() -> set[str]:
+    """Check that each invoice has one key of its own. Return those that were sent again."""
+    assert [invoice for invoice, keys in KEYS.items() if len(set(keys)) > 1] == []
+    assert len({keys[0] for keys in KEYS.values()}) == len(KEYS), KEYS
+    return {invoice for invoice, keys in KEYS.items() if len(keys) > 1}
+
+
+@asynccontextmanager
+async def lost_afterwards() -> AsyncGenerator[None]:
+    """Make a backup before the block, and restore it after the block."""
+    KEYS.clear()
+    async with ActorSystem() as system:
+        backup = await BACKUPS.back_up(system)
+    yield
+    await BACKUPS.restore(backup)
+
+
+# ---------------------------------------------------------------- rounds
+
+
+@program
+def pay_next() -> Do[None]:
+    yield from free_call(charge, (yield from free_wait_for_signal("invoice", str)))
+
+
+@program
+def pay_either() -> Do[None]:
+    waits = [free_wait_for_signal(name, str) for name in ("invoice", "urgent")]
+    yield from free_call(charge, (yield from race(*waits)))
+
+
+@program
+def pay_urgent_first() -> Do[None]:
+    yield from free_sleep(1)
+    try:
+        invoice = yield from free_wait_for_signal("urgent", str).timeout(1)
+    except Timeout:
+        invoice = yield from free_wait_for_signal("invoice", str)
+    yield from free_call(charge, invoice)
+
+
+@program
+def read_nothing() -> Do[None]:
+    yield from free_sleep(1)
+
+
+ROUNDS = (pay_next, pay_either, pay_urgent_first, read_nothing)
+
+
+async def send(signals: str, start: Any = pay_next) -> None:
+    """Store signals such as "urgent:a invoice:b" while no worker runs. The name may be left out."""
+    async with outsider(*ROUNDS) as durable:
+        for signal in signals.split():
+            name, _, value = signal.rpartition(":")
+            await durable.signal("ada", name or "invoice", value, start=start())
+
+
+async def work() -> None:
+    async with process(*ROUNDS):
+        await asyncio.sleep(60)
+
+
+@pytest.mark.parametrize(
+    ("start", "in_backup", "lost", "new"),
+    [
+        (pay_next, "a b c", "d e", "f g"),
+        (pay_next, "a misspelled:x b", "c d", "e f"),
+        (pay_next, "a misspelled:x", "c d", "e f"),
+        (pay_next, "misspelled:x a", "c d", "e f"),
+        (pay_either, "a urgent:b c urgent:d", "e urgent:f", "urgent:g h"),
+        (pay_urgent_first, "a urgent:b urgent:c", "d", "e"),
+        (pay_next, " ".join(f"a{n}" for n in range(40)), "misspelled:x b", "c"),
+    ],
+    ids=["backlog", "unread", "unread last", "unread first", "two names", "priority", "long"],
+)
+@simulated
+async def test_waiting_signals_keep_the_keys_of_their_rounds_and_later_signals_get_new_keys(
+    start: Any, in_backup: str, lost: str, new: str
+) -> None:
+    def invoices(signals: str) -> set[str]:
+        return {signal.rpartition(":")[2] for signal in signals.split()} - {"x"}
+
+    await send(in_backup, start)
+    async with lost_afterwards():
+        await send(lost, start)
+        await work()
+    await send(new, start)
+    await work()
+    assert repeated() == invoices(in_backup)
+    assert KEYS.keys() == invoices(f"{in_backup} {lost} {new}")
+
+
+@pytest.mark.parametrize("stop", ["end", "cancel", "terminate"])
+@simulated
+async def test_a_signal_that_was_left_without_a_round_keeps_its_keys(stop: str) -> None:
+    await send("a", read_nothing)
+    if stop == "end":
+        await work()
+    else:
+        async with outsider(*ROUNDS) as durable:
+            await getattr(durable, stop)("ada")
+    async with lost_afterwards():
+        await send("b")
+        await work()
+    await send("c")
+    await work()
+    assert repeated() == {"a"}
+    assert KEYS.keys() == {"a", "b", "c"}
+
+
+@simulated
+async def test_an_unread_signal_that_was_left_without_a_round_lends_no_keys() -> None:
+    await send("misspelled:x", read_nothing)
+    await work()
+    async with lost_afterwards():
+        await send("b")
+        await work()
+    await send("c")
+    await work()
+    assert repeated() == set()
+    assert KEYS.keys() == {"b", "c"}
+
+
+@simulated
+async def test_a_restored_round_that_receives_another_signal_reuses_its_keys_only_once() -> None:
+    await send("misspelled:x")
+    async with lost_afterwards():
+        for invoice in "abc":
+            await send(invoice)
+            await work()
+    for invoice in "def":
+        await send(invoice)
+        await work()
+    assert KEYS.pop("d") == KEYS["a"]  # the limit that the guide states
+    assert repeated() == set()
+
+
+# ---------------------------------------------------------------- persistent actors
+
+
+class Stateless(Actor[Any]):
+    def save_state(self) -> int:
+        return 0
+
+    def load_state(self, state: int) -> None:
+        pass
+
+
+class Cashier(Stateless, persistent="cashier"):
+    async def on_receive(self, message: str) -> None:
+        await charge(message)
+
+
+@program
+def pay_with_uuid(invoice: str) -> Do[None]:
+    yield from free_call(charge, invoice)
+    yield from free_call(note_uuid, invoice, str((yield from free_uuid())))
+
+
+async def note_uuid(invoice: str, uuid: str) -> None:
+    KEYS.setdefault(f"UUID of {invoice}", []).append(uuid)
+
+
+class Billing(Stateless, persistent="billing"):
+    """Sends an invoice on in each way, twice. A tick's invoice is named for its hour."""
+
+    @program
+    def on_receive(self, message: str) -> Do[None, Any]:
+        if message == "subscribe":
+            self.context.every(HOUR, "tick", name="hourly")
+            return
+        if message == "tick":
+            message = f"hour {asyncio.get_running_loop().time() // HOUR:.0f}"
+        if message.startswith("later "):
+            self.context.schedule_once(HOUR, message.removeprefix("later "))
+            return
+        for copy in "12":
+            yield from free_tell(virtual(Cashier, "one"), f"{message}: first cashier {copy}")
+            yield from free_tell(virtual(Cashier, "two"), f"{message}: second cashier {copy}")
+            yield from free_start(pay_with_uuid(f"{message}: run {copy}"))
+
+
+ADA = virtual(Billing, "ada")
+
+
+@program
+def ask_billing(invoice: str, message_id: str | None) -> Do[None, Any]:
+    yield from free_ask(ADA, invoice, options=SendOptions(id=message_id))
+
+
+@asynccontextmanager
+async def shop() -> AsyncGenerator[Durable]:
+    async with process(pay_with_uuid, ask_billing, actors=[Billing, Cashier]) as durable:
+        yield durable
+
+
+def subjects(invoices: Any) -> set[str]:
+    return {invoice.removeprefix("UUID of ").partition(":")[0] for invoice in invoices}
+
+
+@simulated
+async def test_all_that_a_chain_of_stored_timers_sends_keeps_its_keys() -> None:
+    async with shop():
+        await ADA.ask("later later a")
+        await ADA.ask("later later b")
+    async with lost_afterwards(), shop():
+        await asyncio.sleep(3 * HOUR)
+    async with shop():
+        await asyncio.sleep(3 * HOUR)
+    assert repeated() == KEYS.keys()
+    assert len(KEYS) == 16
+
+
+@simulated
+async def test_a_periodic_timer_keeps_the_keys_of_a_tick_and_later_ticks_get_new_keys() -> None:
+    async with shop():
+        await ADA.ask("subscribe")
+    async with lost_afterwards(), shop():
+        await ADA.ask("subscribe")  # as at a deployment; it keeps the timer
+        await asyncio.sleep(3.5 * HOUR)
+    lost = dict(KEYS)
+    KEYS.clear()
+    async with shop():
+        await asyncio.sleep(2 * HOUR)
+    assert subjects(lost) == {"hour 1", "hour 2", "hour 3"}
+    assert subjects(KEYS) == {"hour 3", "hour 4", "hour 5"}
+    # The tick of the first hour rings late, in the third hour.
+    for invoice, keys in lost.items():
+        if "hour 1" in invoice:
+            assert KEYS.pop(invoice.replace("hour 1", "hour 3")) == keys
+    KEYS.update(lost)
+    assert repeated() == set()
+
+
+@pytest.mark.parametrize("message_id", [None, "chosen"])
+@simulated
+async def test_what_an_actor_sends_for_a_step_keeps_its_keys(message_id: str | None) -> None:
+    async with outsider(ask_billing) as durable:
+        await durable.start(ask_billing("a", message_id), id="r")
+    async with lost_afterwards(), shop():
+        await asyncio.sleep(60)
+    async with shop() as durable:
+        await asyncio.sleep(60)
+        await durable.prune(0)
+        await durable.start(ask_billing("b", message_id), id="r")
+        await asyncio.sleep(60)
+    assert subjects(repeated()) == {"a"}
+    assert len(KEYS) == 16
+
+
+@pytest.mark.parametrize("is_in_step", [False, True])
+@simulated
+async def test_a_message_id_that_counts_as_new_again_gives_its_tells_new_ids(
+    is_in_step: bool,
+) -> None:
+    @program
+    def in_one_step() -> Do[None]:
+        yield from free_call(ask_twice)
+
+    async def ask_twice() -> None:
+        for invoice in "ab":
+            await ADA.ask(invoice, options=SendOptions(id="same"))
+            await asyncio.sleep(60)
+            await system.delete_state(ADA)
+
+    KEYS.clear()
+    programs = [pay_with_uuid, in_one_step]
+    async with ActorSystem() as system, Durable(system, "shop.db", programs) as durable:
+        await (durable.run(in_one_step(), id="r") if is_in_step else ask_twice())
+    assert repeated() == set()
+    assert len(KEYS) == 16
+
+
+async def stored_seeds(durable: Durable) -> list[str]:
+    read = partial(execute, "SELECT body FROM effactor_outbox")
+    return re.findall(r"seed-(\w+)", str(await engine_of(durable).database.read(read)))
+
+
+@simulated
+async def test_the_uuids_of_a_run_that_a_timer_starts_follow_from_no_id() -> None:
+    async with shop():
+        await ADA.ask("later a")
+    async with lost_afterwards(), shop():
+        await asyncio.sleep(2 * HOUR)
+    async with outsider() as durable:
+        [seed] = await stored_seeds(durable)
+        change = partial(execute, "UPDATE effactor_outbox SET body = replace(body, $1, $2)")
+        await engine_of(durable).database.write(partial(change, seed, "0" * 32))
+    async with shop():
+        await asyncio.sleep(60)
+    assert {len(set(keys)) for keys in KEYS.values()} == {2}
+
+
+@simulated
+async def test_a_timer_that_cannot_be_decoded_does_not_show_its_seed(
+    caplog: pytest.LogCaptureFixture,
+) -> None:
+    caplog.set_level(logging.DEBUG, "effactor")
+    async with shop() as durable:
+        await ADA.ask("later a")
+        [seed] = await stored_seeds(durable)
+        damage = """UPDATE effactor_outbox SET body = replace(body, '"a"', '{"$lives:Gone":{}}')"""
+        database = engine_of(durable).database
+        await database.write(partial(execute, damage))
+        await asyncio.sleep(2 * HOUR)
+        [[error]] = await database.read(partial(execute, "SELECT error FROM effactor_outbox"))
+        [letter] = durable._system.dead_letters
+    assert "Gone" in error
+    assert "Gone" in letter.message
+    assert seed[-12:] not in f"{error} {letter.message} {caplog.text}"

@@ -1,0 +1,101 @@
+"""Which signal gives a new round its seed, on the rows themselves."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+import pytest
+from releases.direct_tables import DirectTables, direct_tables
+
+from effactor_interpreters.durable.records.events import JournalEvent
+from effactor_interpreters.durable.records.signal_seeds import SignalSeed, seed_in, with_seed
+from effactor_interpreters.durable.sql import inbox
+from effactor_interpreters.durable.sql.inbox import InboxItem
+from effactor_interpreters.durable.sql.round_seeds import PreviousRound, take_seed
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+
+@pytest.fixture
+def tables() -> Iterator[DirectTables]:
+    with direct_tables() as made:
+        yield made
+
+
+def events(signals: str) -> list[JournalEvent]:
+    """Make signals from words such as "a1". Its name is "a"; with a "+" it has begun a round."""
+    made: list[JournalEvent] = []
+    for number, word in enumerate(signals.split(), 1):
+        link = with_seed('{"trace":"t"}', SignalSeed(word[:2], word.count("+")))
+        made.append(JournalEvent(number, 1.0, "signal", word[0], detail=link))
+    return made
+
+
+def fill_inbox(tables: DirectTables, signals: list[JournalEvent]) -> None:
+    items = [InboxItem(each.number, 1.0, "signal", each.key, "", each.detail) for each in signals]
+    tables.write(inbox.insert("r", items))
+
+
+def links(tables: DirectTables) -> list[str]:
+    return [item.link for item in tables.write(inbox.read_items("r"))]
+
+
+@pytest.mark.parametrize(
+    ("unread", "in_inbox", "awaited", "first"),
+    [
+        ("b1 a1", "", "", "b1"),
+        ("", "b1 a1", "", "b1"),
+        ("b1", "a1", "", "b1"),
+        ("b1 a1 a2", "", "a", "a1"),
+        ("b1", "a1 a2", "a", "a1"),
+        ("b1+ a1", "", "ab", "a1"),
+        ("b1+", "a1", "ab", "a1"),
+        ("b1 a1+ a2", "a3", "a", "a1"),
+        ("", "a1+ a2", "", "a1"),
+    ],
+)
+def test_only_the_first_signal_counts_the_new_round(
+    tables: DirectTables, unread: str, in_inbox: str, awaited: str, first: str
+) -> None:
+    fill_inbox(tables, events(in_inbox))
+    taken = tables.write(take_seed("r", PreviousRound(events(unread), set(awaited)), "spare"))
+    assert (taken.seed == first) == (f"{first}+" not in unread + in_inbox)
+    assert taken.unread == events(unread.replace(first, f"{first}+"))
+    assert links(tables) == [each.detail for each in events(in_inbox.replace(first, f"{first}+"))]
+
+
+def test_the_inbox_is_not_read_if_the_journal_has_the_first_signal() -> None:
+    with pytest.raises(StopIteration):  # the transaction ends without a statement
+        next(take_seed("r", PreviousRound(events("b1 a1"), {"a"}), "spare"))
+
+
+def test_each_further_round_of_a_signal_has_another_seed(tables: DirectTables) -> None:
+    def seed_after(unread: str, last_read: JournalEvent | None = None) -> str:
+        return tables.write(take_seed("r", PreviousRound(events(unread), (), last_read), "")).seed
+
+    one, other = events("b1 b2")
+    seeds = [seed_after(unread) for unread in ("a1", "a1+", "a1++", "a2+")]
+    seeds += [seed_after("a1+", one), seed_after("a1+", other)]
+    assert len({seed.partition("-")[0] for seed in seeds}) == len(seeds)
+    assert len({seed.partition("-")[2] for seed in seeds}) == len(seeds)
+    assert seed_after("a1", one) == "a1"
+    assert seed_after("a1+", one._replace(detail="")) == seed_after("a1+")
+
+
+@pytest.mark.parametrize(
+    "link",
+    [
+        "",
+        "[]",
+        '{"effactor-seed":1}',
+        '{"effactor-seed":"a"}',
+        r'{"effactor-seed":"a\",\"b/0"}',
+        '{"effactor-seed":"a/-1"}',
+        pytest.param("[" * 100_000, id="deep"),
+    ],
+)
+def test_a_signal_with_a_damaged_seed_gets_the_spare_seed(tables: DirectTables, link: str) -> None:
+    fill_inbox(tables, [events("a1")[0]._replace(detail=link)])
+    assert tables.write(take_seed("r", PreviousRound(), "spare")).seed == "spare"
+    assert [seed_in(each) for each in links(tables)] == [SignalSeed("spare", 1)]
