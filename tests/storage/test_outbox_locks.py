@@ -130,7 +130,7 @@ async def test_the_next_tick_of_a_timer_does_not_outlast_the_deletion_of_its_act
     timer = timers.NewTimer("poll", NOW, tick, NEEDS, "null")
     await tables.write(timers.apply(CARD.key, 1, timer, NOW))
     channel = HeldChannel(CARD.key, "timer poll", NEEDS, "bob")
-    next_tick = timers.schedule_next_tick(channel, tick.text, "1" * 32, NOW)
+    next_tick = timers.schedule_next_tick(channel, tick.text, 1, NOW)
     if is_tick_first:
         await tables.write_during(next_tick, timers.cancel_all(CARD.key))
     else:
