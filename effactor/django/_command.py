@@ -22,6 +22,7 @@ from effactor.django._atomic import records_on
 from effactor.django._internals import default_connection
 from effactor.django._worker import check_pooled_connections, work
 from effactor.errors import StoreFailed
+from effactor_interpreters.durable.pruning import Pruned
 from effactor_interpreters.durable.transactions.pruning import prune_records
 from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
@@ -173,12 +174,12 @@ def prune(age: str, *, as_json: bool) -> None:
     """
     seconds = _runs.seconds_in(age)
 
-    async def prune_both(stored: StoredRuns) -> int:
-        await prune_records(stored.engine, commit_records, seconds)
-        return await stored.durable.prune(seconds)
+    async def prune_both(stored: StoredRuns) -> tuple[int, Pruned]:
+        records = await prune_records(stored.engine, commit_records, seconds)
+        return records, await stored.durable._prune(seconds)
 
-    count = run_on_database(_migrated_address(), prune_both)
-    _runs.print_result({"deleted": count}, f"deleted runs: {count:,}", as_json=as_json)
+    records, pruned = run_on_database(_migrated_address(), prune_both)
+    _runs.print_pruned(pruned, records=records, as_json=as_json)
 
 
 async def commit_records(journal: JournalName, action: Callable[[Records], A]) -> A:

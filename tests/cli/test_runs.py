@@ -336,7 +336,7 @@ def operate_a_survey(shell: Shell, database: str) -> None:
     assert data(shell, f"check {database} purchases") == []
     python(f"end_survey({database!r})")
     assert lines(shell, f"result {database} survey") == ["5"]
-    assert data(shell, f"prune {database} --older-than 0") == {"deleted": 1}
+    assert data(shell, f"prune {database} --older-than 0")["deleted"] == 1
 
 
 @pytest.mark.search
@@ -605,7 +605,7 @@ def test_check_takes_renames_and_shared_objects(shop: Shell) -> None:
 def test_prune_deletes_old_ended_runs(shop: Shell, short: str, long: str) -> None:
     sql("UPDATE runs SET started = started - 20 * 86400, state_changed = state_changed - 864000")
     for age in (long, "14401m", "864100s", "864100"):
-        assert data(shop, f"prune shop.db --older-than {age}") == {"deleted": 0}
+        assert data(shop, f"prune shop.db --older-than {age}")["deleted"] == 0
     assert lines(shop, f"prune shop.db --older-than {short}") == ["deleted runs: 2"]
     assert sql("SELECT id FROM runs") == [("waiting",)]
 

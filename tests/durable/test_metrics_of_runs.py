@@ -412,14 +412,12 @@ async def test_a_stuck_run_is_counted_until_it_has_ended(engine: Engine) -> None
     meters = Meters()
     await engine.suspend(as_main(free_call(reserve).then(free_wait_for_signal("go"))))
     changed = as_main(free_call(charge))
-    nothing = {
-        f"s {state}": 0 for state in ("running", "stuck", "succeeded", "failed", "cancelled")
-    }
+    nothing = {"s running": 0, "s stuck": 0}
     async with measured(engine, meters.provider, changed) as durable:
         await durable.signal(engine.id, "go")
         await meters.until("durable.runs", nothing | {"s stuck": 1})
         await durable.terminate(engine.id)
-        await meters.until("durable.runs", nothing | {"s cancelled": 1})
+        await meters.until("durable.runs", nothing)
 
 
 @pytest.mark.search

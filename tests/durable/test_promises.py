@@ -560,7 +560,7 @@ async def test_prune_keeps_young_runs_and_the_replies_that_a_run_may_need() -> N
     @program
     def note(text: str, seconds: float) -> Do[None, Any]:
         yield from free_ask(BOOK, Note(text), options=SendOptions(id=text))
-        yield from free_sleep(seconds)
+        yield from free_call(slow, text, seconds)
 
     async with process(note) as durable:
         await durable.run(note("old", 0), id="old")

@@ -16,6 +16,7 @@ from effactor_interpreters.durable.sql import (
     commands,
     inbox,
     journal,
+    old_signal_keys,
     rounds,
     routing,
     run_ownership,
@@ -178,12 +179,9 @@ def test_prune_stays_at_an_id_until_its_old_keys_are_gone(
 ) -> None:
     send(tables, "b")
     end(tables)
-    monkeypatch.setattr(rounds, "_PRUNE_BATCH_SIZE", 1)
-    assert [tables.write(rounds.prune_keys(9.0, after)) for after in ("", "", "r")] == [
-        "",
-        "r",
-        None,
-    ]
+    monkeypatch.setattr(old_signal_keys, "_BATCH_SIZE", 1)
+    batches = [tables.write(old_signal_keys.prune(9.0, after)) for after in ("", "", "r")]
+    assert batches == [old_signal_keys.Batch(1, ""), old_signal_keys.Batch(0, "r"), None]
     assert tables.column("signal_keys", "key") == ["b"]
 
 

@@ -32,7 +32,14 @@ from effactor.programs import Again, never, step_key
 from effactor_interpreters.durable.machine.state_machine import Ending
 from effactor_interpreters.durable.records.events import JournalEvent
 from effactor_interpreters.durable.records.programs import ProgramCall
-from effactor_interpreters.durable.sql import inbox, journal, rounds, run_ownership, statuses
+from effactor_interpreters.durable.sql import (
+    inbox,
+    journal,
+    old_signal_keys,
+    rounds,
+    run_ownership,
+    statuses,
+)
 from effactor_interpreters.durable.sql.inbox import NewItem
 from effactor_interpreters.durable.sql.round_seeds import PreviousRound
 from effactor_interpreters.storage.transactions import execute
@@ -583,7 +590,7 @@ async def test_prune_visits_all_ids_and_deletes_those_without_waiting_signals() 
         for run in "abc":
             await durable.signal(run, "wanted", 1, key="new", start=gated())
         with pytest.MonkeyPatch.context() as patch:
-            patch.setattr(rounds, "_PRUNE_BATCH_SIZE", 1)
+            patch.setattr(old_signal_keys, "_BATCH_SIZE", 1)
             assert await durable.prune(0) == 1
         assert await column(durable, KEYS) == ["new"] * 3
         await send(durable, drain(), 1)
@@ -591,7 +598,7 @@ async def test_prune_visits_all_ids_and_deletes_those_without_waiting_signals() 
 
 
 @simulated
-async def test_prune_keeps_a_key_that_the_current_round_has_read_before_an_again() -> None:
+async def test_prune_deletes_a_key_that_the_current_round_has_read_before_an_again() -> None:
     @program
     def continues() -> Do[Again, Any]:
         yield from free_wait_for_signal("wanted")
@@ -601,7 +608,7 @@ async def test_prune_keeps_a_key_that_the_current_round_has_read_before_an_again
         await send(durable, continues(), 1)
         await asyncio.sleep(DAY)
         await durable.prune(0)
-        assert await column(durable, KEYS) == ["1"]
+        assert await column(durable, KEYS) == []
 
 
 def test_one_transaction_of_prune_deletes_only_some_of_many_keys() -> None:
@@ -612,9 +619,9 @@ def test_one_transaction_of_prune_deletes_only_some_of_many_keys() -> None:
         INSERT INTO effactor_signal_keys SELECT 'r', n, 'wanted', n, 0 FROM numbers
     """
     with direct_tables() as tables:
-        tables.insert("rounds", run="r", items_at_end=keys)
+        tables.insert("runs", id="r", next_round="yes")
         tables.write(execute(fill, keys))
-        tables.write(rounds.prune_keys(1.0, ""))
+        tables.write(old_signal_keys.prune(1.0, ""))
         assert 0 < len(tables.column("signal_keys", "n")) < keys
 
 

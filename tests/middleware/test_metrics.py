@@ -242,7 +242,7 @@ def where(request: pytest.FixtureRequest, tmp_path: Path) -> Any:
     return tmp_path / "runs.db" if is_file else request.getfixturevalue("temporal_server").new_url()
 
 
-async def test_durable_runs_are_counted_by_state(meters: Meters, where: Any) -> None:
+async def test_unfinished_durable_runs_are_counted_by_state(meters: Meters, where: Any) -> None:
     ids = [uuid4().hex for _ in range(5)]
     async with ActorSystem("s") as system:
         trace_messages(system, meter_provider=meters.provider)
@@ -252,6 +252,5 @@ async def test_durable_runs_are_counted_by_state(meters: Meters, where: Any) -> 
             await durable.signal(ids[0], "ok", True)
             await durable.signal(ids[1], "ok", False)
             await durable.cancel(ids[2])
-            expected = {"s running": 2, "s succeeded": 1, "s failed": 1, "s cancelled": 1}
-            await meters.until("durable.runs", expected | {"s stuck": 0})
+            await meters.until("durable.runs", {"s running": 2, "s stuck": 0})
         await meters.until("durable.runs", {})

@@ -16,6 +16,7 @@ The engines:
 * `step_codec`: on Temporal, serializes a step for another worker
 * `step_catalog`: which functions a serialized step may call
 * `engine`: the engine interface and `RunStatus`; logs failed runs and unread signals
+* `pruning`: what `prune` has deleted, and which replies of actors it keeps for runs
 
 What all engines share:
 

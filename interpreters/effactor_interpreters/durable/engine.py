@@ -33,6 +33,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.durable.machine.state_machine import Machine
     from effactor_interpreters.durable.performing.performer import Performer
     from effactor_interpreters.durable.performing.permits import LimitWaits
+    from effactor_interpreters.durable.pruning import Pruned
     from effactor_interpreters.durable.records.events import JournalEvent
     from effactor_interpreters.durable.records.programs import ProgramCall
     from effactor_interpreters.durable.records.steps import DurableStep, JournalName
@@ -295,7 +296,7 @@ class Engine(Protocol):
         ...
 
     async def counts(self) -> dict[str, int]:
-        """Count the runs in each state."""
+        """Count the runs that are running, and those that are stuck."""
         ...
 
     async def due_ages(self) -> dict[str, float]:
@@ -339,8 +340,8 @@ class Engine(Protocol):
         """
         ...
 
-    async def prune(self, seconds: float, store: Store | None) -> int:
-        """Delete the runs that ended more than *seconds* ago, and return how many there were.
+    async def prune(self, seconds: float, store: Store | None) -> Pruned:
+        """Delete the runs that ended more than *seconds* ago.
 
         Also delete the old replies of the persistent actors in *store*.
         """

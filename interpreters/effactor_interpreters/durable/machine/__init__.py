@@ -5,6 +5,7 @@
   is built; time, random numbers, UUIDs and `free_patched`
 * `journal_comparison`: whether changed code still matches the journal, or the run is stuck
 * `timers`: when sleeps and timeouts are due, even after a code change or a repair
+* `repeatable_steps`: since when a run has had steps that it may perform again, for `prune`
 * `signal_values`: whether a signal of the wrong type is set aside, or makes the run stuck
 * `uncaught`: detects that nothing will catch an exception, and stops the run before any cleanup
 * `points`: lets a replay find the place where a bug raised, even after the bug is fixed

@@ -39,6 +39,7 @@ from effactor.streams import _sources as sources
 from effactor.topics._errors import Unencodable
 from effactor_interpreters.durable.machine import positions
 from effactor_interpreters.durable.machine.own_permits import HeldTickets, nesting_reason
+from effactor_interpreters.durable.machine.repeatable_steps import RepeatableSteps
 from effactor_interpreters.durable.machine.signal_values import SignalValues, UnusableSignal
 from effactor_interpreters.durable.machine.timers import RunTimer, RunTimers
 from effactor_interpreters.durable.performing.performer import LOG
@@ -129,6 +130,7 @@ class Requests:
 
     Attributes:
         timers: The open timers.
+        repeatable_steps: The steps that the run may perform again.
         error_guard: Decides whether an error may propagate, or makes the run stuck.
         seed: The run's seed, from which we derive random draws and step keys.
         progress: The encoded value of the latest `free_progress`, or None.
@@ -149,6 +151,7 @@ class Requests:
         encode_step: Callable[[object], str] | None,
     ) -> None:
         self.timers: Final = RunTimers()
+        self.repeatable_steps: Final = RepeatableSteps(self._is_in_flight)
         self.error_guard: Final = error_guard
         self.seed: str = ""
         self.progress: str | None = None
@@ -198,6 +201,9 @@ class Requests:
     def is_stopping(self, position: str) -> bool:
         """Return whether the step at *position* was cancelled, but has not ended yet."""
         return position in self._stopping
+
+    def _is_in_flight(self, position: str) -> bool:
+        return position in self._open or position in self._stopping
 
     def close(self) -> None:
         """Drop the unstarted steps and the cancelled steps, because the program is abandoned."""
@@ -567,6 +573,8 @@ class Requests:
             shared_key.rejected_results = step.rejected_results
         self._open[position] = _OpenRequest(request, entry, step, shared_key, identity.arguments)
         self._new_steps[position] = step
+        retry = None if shared_key is None else request._fiber.retry
+        self.repeatable_steps.on_step(entry, retry, self._run.time)
         request._began = identity.name, self._run.time
         request._delays_interrupt = partial(self._cancel_step, position)
 
@@ -627,6 +635,7 @@ class Requests:
             paused=request._fiber if sleep.is_pause else None,
         )
         self.timers.add(timer)
+        self.repeatable_steps.on_pause(timer)
 
         def cancel() -> None:
             timer.cancel()

@@ -57,6 +57,7 @@ from effactor_interpreters.durable.machine.journal_comparison import ReactionRec
 from effactor_interpreters.durable.machine.late_imports import LateImports
 from effactor_interpreters.durable.machine.points import WITH_POINTS
 from effactor_interpreters.durable.machine.positions import NumberedBranch
+from effactor_interpreters.durable.machine.repeatable_steps import SINCE_START
 from effactor_interpreters.durable.machine.requests import (
     Requests,
     has_returned,
@@ -487,6 +488,12 @@ class Machine:
     def waits_only_for_children(self) -> bool:
         """Whether the program is waiting for child runs, and for no step, signal or timer."""
         return self._requests.waits_only_for_children
+
+    def repeatable_since(self) -> float | None:
+        """Return when the oldest step that the run may perform again began; None if it has none."""
+        if self._problem is not None:
+            return SINCE_START
+        return self._requests.repeatable_steps.oldest_start()
 
     @property
     def last_read_signal(self) -> JournalEvent | None:

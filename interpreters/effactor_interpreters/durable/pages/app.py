@@ -171,11 +171,10 @@ class RunsApp:
 
     async def _runs(self, request: Request) -> Response:
         selection = _selection_of(request)
-        counts = await run_list.count_runs(self._database)
-        by_state: dict[str, int] = dict.fromkeys(STATES, 0)
-        for count in counts:
-            if selection.program in {"", count.program}:
-                by_state[count.state] += count.runs
+        # A search by id shows no counts, because counting reads all runs.
+        counts: dict[str, int] = {}
+        if not selection.prefix:
+            counts = await run_list.count_runs(self._database, selection.program)
         groups: list[CauseGroup] = []
         if not selection.prefix and selection.after is None:
             states = tuple(state for state in STATES[:3] if selection.state in {"", state})
@@ -189,8 +188,9 @@ class RunsApp:
         return await self._page(
             "runs",
             selection=selection,
-            counts=by_state,
-            programs=list(dict.fromkeys(count.program for count in counts)),
+            states=STATES,
+            counts=counts,
+            programs=await run_list.read_programs(self._database),
             groups=groups,
             failed_rounds=failed_rounds,
             listed_failed_rounds=_LISTED_FAILED_ROUNDS,

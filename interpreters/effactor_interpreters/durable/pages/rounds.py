@@ -5,23 +5,29 @@ A later round replaces the run, but these counts remain.
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from effactor_interpreters.durable.pages.queries import select
 from effactor_interpreters.durable.records.damage import readable
+from effactor_interpreters.durable.sql import id_search
 from effactor_interpreters.durable.sql.statuses import READ_ROUNDS, RoundsOfId
+from effactor_interpreters.storage.transactions import execute, execute_many
 
 if TYPE_CHECKING:
     from effactor_interpreters.storage.database import Database
+    from effactor_interpreters.storage.transactions import Transaction
 
-# We want the query planner to use the index of failed rounds. So we write the program and prefix
-# filters in forms that cannot use any other index. An index hint can replace this trick if SQLite
-# and Postgres get a common syntax for hints.
+# We want the query planner to use the index of failed rounds. So we write the program filter in a
+# form that cannot use any other index. An index hint can replace this trick if SQLite and Postgres
+# get a common syntax for hints.
 # https://www.sqlite.org/optoverview.html
-_READ_FAILED: Final = f"""
-    {READ_ROUNDS} WHERE failed_at IS NOT NULL AND $1 IN ('', effactor_runs.program)
-        AND substr(run, 1, length($2)) = $2
-    ORDER BY failed_at DESC LIMIT $3
+_OF_PROGRAM: Final = "failed_at IS NOT NULL AND $1 IN ('', effactor_runs.program)"
+_READ_FAILED: Final = f"{READ_ROUNDS} WHERE {_OF_PROGRAM} ORDER BY failed_at DESC LIMIT $2"
+_READ_FAILED_OF_ID: Final = f"{READ_ROUNDS} WHERE {_OF_PROGRAM} AND id = $2"
+_READ_LATEST_FAILED: Final = """
+    SELECT run, $1 IN ('', (SELECT program FROM effactor_runs WHERE id = run)) FROM effactor_rounds
+    WHERE failed_at IS NOT NULL ORDER BY failed_at DESC LIMIT $2
 """
 
 
@@ -38,5 +44,21 @@ async def read_failed_rounds(
 
     An empty *program* or *prefix* matches everything.
     """
-    rows = await select(database, _READ_FAILED, program, prefix, most)
+    if prefix:
+        return await database.read(partial(_search_failed, program, prefix, most))
+    rows = await select(database, _READ_FAILED, program, most)
     return [readable(RoundsOfId(*row)) for row in rows]
+
+
+def _search_failed(program: str, prefix: str, most: int) -> Transaction[list[RoundsOfId]]:
+    def read_latest(limit: int) -> Transaction[list[id_search.Candidate]]:
+        rows = yield from execute(_READ_LATEST_FAILED, program, limit)
+        return [
+            id_search.Candidate(run, bool(is_of_program) and str(run).startswith(prefix))
+            for run, is_of_program in rows
+        ]
+
+    ids = yield from id_search.narrow(read_latest, partial(id_search.ids_with_prefix, prefix), most)
+    rows = yield from execute_many(_READ_FAILED_OF_ID, [(program, run) for run in ids])
+    found = [readable(RoundsOfId(*row)) for row in rows]
+    return sorted(found, key=lambda rounds: rounds.failed_at or 0.0, reverse=True)[:most]

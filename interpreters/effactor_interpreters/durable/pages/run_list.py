@@ -2,15 +2,20 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from effactor_interpreters.durable.pages.causes import LIST_COLUMNS, RunInList
-from effactor_interpreters.durable.pages.queries import LAST_CHARACTER, PAGE_SIZE, select
+from effactor_interpreters.durable.pages.queries import PAGE_SIZE, select
 from effactor_interpreters.durable.records.damage import readable
 from effactor_interpreters.durable.records.events import State
+from effactor_interpreters.durable.sql import id_search
+from effactor_interpreters.durable.sql.routing import WITH_QUEUES
+from effactor_interpreters.storage.transactions import execute
 
 if TYPE_CHECKING:
     from effactor_interpreters.storage.database import Database
+    from effactor_interpreters.storage.transactions import Transaction
 
 STATES: Final = ("stuck", "failed", "running", "succeeded", "cancelled")
 """The states, in the order in which the list shows them."""
@@ -43,15 +48,26 @@ class RunCount(NamedTuple):
     runs: int
 
 
-async def count_runs(database: Database) -> list[RunCount]:
-    """Count the runs of each program in each state. The query reads only an index."""
-    return sorted(readable(RunCount(*row)) for row in await select(database, _COUNT))
+async def count_runs(database: Database, program: str) -> dict[str, int]:
+    """Count the runs of *program*, or all runs, in each state. The query reads only an index."""
+    by_state: dict[str, int] = dict.fromkeys(STATES, 0)
+    for row in await select(database, _COUNT):
+        count = readable(RunCount(*row))
+        if program in {"", count.program}:
+            by_state[count.state] += count.runs
+    return by_state
+
+
+async def read_programs(database: Database) -> list[str]:
+    """List the programs that have runs, without reading all runs."""
+    rows = await select(database, f"{WITH_QUEUES} SELECT queue FROM queues")  # noqa: S608 - of constants
+    return sorted(str(program) for [program] in rows)
 
 
 async def read_page(database: Database, selection: RunSelection) -> list[RunInList]:
     """Read a page, and the first run of the next page if there is one."""
     if selection.prefix:
-        return await _read_by_id(database, selection)
+        return await database.read(partial(_read_by_id, selection))
     states = (selection.state,) if selection.state else STATES
     after = selection.after
     runs: list[RunInList] = []
@@ -86,25 +102,40 @@ async def _read_of_state(
     return [readable(RunInList(*row)) for row in rows]
 
 
-async def _read_by_id(database: Database, selection: RunSelection) -> list[RunInList]:
-    """Read a page of the runs whose ids start with the prefix, in primary key order."""
-    # We want the query planner to use the primary key. So we write the state and program filters in
-    # a form that cannot use any other index. We need this for as long as SQLite and Postgres have
-    # no common syntax for index hints.
-    # https://www.sqlite.org/optoverview.html
-    sql = f"""
-        SELECT {LIST_COLUMNS} FROM effactor_runs WHERE id >= $1 AND id < $2 AND id <> $3
-            AND $4 IN ('', state) AND $5 IN ('', program)
-        ORDER BY id LIMIT {PAGE_SIZE + 1}
-    """  # noqa: S608 - the values are parameters
-    previous = "" if selection.after is None else selection.after.id
-    rows = await select(
-        database,
-        sql,
-        max(selection.prefix, previous),
-        selection.prefix + LAST_CHARACTER,
-        previous,
-        selection.state,
-        selection.program,
+def _read_by_id(selection: RunSelection) -> Transaction[list[RunInList]]:
+    """Read a page of the runs whose ids start with the prefix, in the order of the ids."""
+    ids = yield from id_search.narrow(
+        partial(_first_with_prefix, selection), partial(_with_filters, selection), PAGE_SIZE + 1
     )
+    previous = "" if selection.after is None else selection.after.id
+    wanted = sorted(run for run in ids if run.startswith(selection.prefix) and run > previous)
+    sql = f"SELECT {LIST_COLUMNS} FROM effactor_runs WHERE id {{IN $1}} ORDER BY id"  # noqa: S608 - of constants
+    rows = yield from execute(sql, wanted[: PAGE_SIZE + 1])
     return [readable(RunInList(*row)) for row in rows]
+
+
+def _first_with_prefix(
+    selection: RunSelection, limit: int
+) -> Transaction[list[id_search.Candidate]]:
+    sql = """
+        SELECT id, $3 IN ('', state) AND $4 IN ('', program) FROM effactor_runs
+        WHERE id >= $1 AND id <> $2 ORDER BY id LIMIT $5
+    """
+    previous = "" if selection.after is None else selection.after.id
+    first = max(selection.prefix, previous)
+    rows = yield from execute(sql, first, previous, selection.state, selection.program, limit)
+    candidates = [id_search.Candidate(str(run), bool(matches)) for run, matches in rows]
+    return [each for each in candidates if each.id.startswith(selection.prefix)]
+
+
+def _with_filters(selection: RunSelection, limit: int) -> Transaction[list[str]]:
+    """Read the ids of some runs of the selected state and program, whatever their prefix."""
+    of_state = "state = $1" if selection.state else "$1 = ''"
+    of_program = "program = $2" if selection.program else "$2 = ''"
+    # The order is that of the index which serves these filters.
+    order = "program, state, started, id" if selection.program else "state, started, id"
+    sql = f"""
+        SELECT id FROM effactor_runs WHERE {of_state} AND {of_program} ORDER BY {order} LIMIT $3
+    """  # noqa: S608 - the values are parameters
+    rows = yield from execute(sql, selection.state, selection.program, limit)
+    return [str(run) for [run] in rows]

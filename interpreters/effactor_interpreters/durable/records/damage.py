@@ -32,6 +32,7 @@ from effactor._internal.quoting import class_of
 from effactor_interpreters.durable.records.events import (
     LATEST_TIME,
     ONLY_CHILDREN,
+    REPEATABLE,
     Reaction,
     RunWait,
     State,
@@ -157,7 +158,8 @@ def waits_in(text: str | None) -> list[RunWait]:
         waits = [readable(record_from(RunWait, fields)) for fields in stored]
     except (ValueError, TypeError, KeyError, RecursionError):
         return []
-    return [wait._replace(text=as_text(wait.text)) for wait in waits if wait.kind != ONLY_CHILDREN]
+    shown = (wait for wait in waits if wait.kind not in {ONLY_CHILDREN, REPEATABLE})
+    return [wait._replace(text=as_text(wait.text)) for wait in shown]
 
 
 def numbers_in(text: str | None) -> list[int]:

@@ -12,6 +12,9 @@ These modules define SQL transactions, and do no I/O:
 * `journal`: a run's owner reads and stores its events, its end, and an `Again`
 * `inbox`: signals and cancellations, and their deduplication by key; whether a signal beats a
   timeout; how many unread signals a run holds
+* `old_signal_keys`: prunes the keys of signals that were read before a round's end or an `Again`
+* `id_search`: finds a page of the runs whose ids have a prefix, without reading all runs
+* `repeating_runs`: the runs for which `prune` keeps the replies of actors
 * `commands`: any process creates, repairs, terminates and prunes runs; a start with a used id
 * `rounds`: a signal with `start=` begins a run under a used id; when the next round begins
 * `round_seeds`: a round gets the seed of its first signal, and so keeps its keys after a restore

@@ -52,8 +52,6 @@ if TYPE_CHECKING:
     from effactor_interpreters.durable.sql.inbox import NewItem
     from effactor_interpreters.storage.transactions import Transaction
 
-_PRUNE_BATCH_SIZE: Final = 5000  # how many signal keys one transaction deletes
-
 _LOCK_RUN: Final = """
     SELECT call, state IN ('running', 'stuck'), next_round, inbox_count FROM effactor_runs
     WHERE id = $1 {FOR_UPDATE}
@@ -84,8 +82,7 @@ _STORE_START: Final = """
     ON CONFLICT (run) DO UPDATE SET program = $2, call = $3, digest = $4, body = $5
 """
 _COUNT_ROUND: Final = f"""
-    UPDATE effactor_rounds SET ended = {incremented("ended")}, unread = '', left_waiting = 0,
-        items_at_end = (SELECT inbox_count FROM effactor_runs WHERE id = $1)
+    UPDATE effactor_rounds SET ended = {incremented("ended")}, unread = '', left_waiting = 0
     WHERE run = $1 RETURNING program, call, digest, body
 """  # noqa: S608 - of constants
 _COUNT_FAILURE: Final = f"""
@@ -101,35 +98,6 @@ _READ_PENDING: Final = f"""
         OR EXISTS (SELECT 1 FROM effactor_inbox AS item WHERE item.run = id)
     )
     ORDER BY run
-"""  # noqa: S608 - of constants
-# Finds the old idempotency keys of a run's signals that are safe to delete. We must keep a key
-# while its signal is in the inbox or in the current round's journal.
-#
-# Signals with the same name are read in order. So if k signals of a name are in those two places,
-# we keep that name's newest k keys. If some of the k signals have no key, we keep a few keys too
-# many, which is harmless. We count both places in one statement, because signals move between them.
-_READ_OLD_KEYS: Final = """
-    WITH in_use AS (
-        SELECT key AS name, count(*) AS signals FROM (
-            SELECT key FROM effactor_inbox WHERE run = $1 AND kind = 'signal'
-            UNION ALL
-            SELECT key FROM effactor_events JOIN effactor_runs ON id = run
-            WHERE run = $1 AND kind = 'signal' AND state IN ('running', 'stuck')
-        ) AS signal GROUP BY key
-    ), ranked AS (
-        SELECT *, row_number() OVER (PARTITION BY name ORDER BY n DESC) AS from_newest
-        FROM effactor_signal_keys WHERE run = $1
-    )
-    SELECT key FROM ranked LEFT JOIN in_use USING (name)
-    WHERE at <= $2 AND from_newest > coalesce(signals, 0)
-        AND n <= (SELECT items_at_end FROM effactor_rounds WHERE run = $1)
-    LIMIT $3
-"""
-_FIND_OLD_KEY: Final = f"""
-    SELECT run FROM effactor_rounds AS later WHERE run > $1
-        AND NOT EXISTS (SELECT 1 FROM effactor_runs WHERE id = later.run AND NOT ({IS_READABLE}))
-        AND EXISTS (SELECT 1 FROM effactor_signal_keys WHERE run = later.run AND at <= $2)
-    ORDER BY run LIMIT 1
 """  # noqa: S608 - of constants
 
 
@@ -310,7 +278,7 @@ def end_if_never_begun(run: str, ending: Ending, now: float) -> Transaction[None
         yield from commands.terminate(run, ending, now, keeps_inbox=True)
 
 
-# ---------------------------------------------------------------- check and prune
+# ---------------------------------------------------------------- check
 
 
 def pending() -> Transaction[list[PendingRound]]:
@@ -326,21 +294,3 @@ def pending() -> Transaction[list[PendingRound]]:
             items = yield from inbox.read_items(run)
             found.append(PendingRound(run, None, [readable(item).body for item in items]))
     return found
-
-
-def prune_keys(before: float, after: str) -> Transaction[str | None]:
-    """Delete a batch of old idempotency keys, for the first run id greater than *after*.
-
-    A key is deleted only if a round has read its signal and has ended.
-
-    Returns:
-        The value to pass as *after* in the next call; None if no id is left.
-    """
-    for [run] in (yield from execute(_FIND_OLD_KEY, after, before)):
-        keys = [
-            key for [key] in (yield from execute(_READ_OLD_KEYS, run, before, _PRUNE_BATCH_SIZE))
-        ]
-        sql = "DELETE FROM effactor_signal_keys WHERE run = $1 AND key {IN $2} AND at <= $3"
-        yield from execute(sql, run, keys, before)
-        return after if len(keys) == _PRUNE_BATCH_SIZE else str(run)
-    return None

@@ -409,6 +409,7 @@ class Decider:
             waits_only_for_children=machine.waits_only_for_children,
             children_of_waits=[wait.child for wait in waits],
             format=needed_format,
+            repeatable_since=machine.repeatable_since(),
         )
 
     def _hold(self, raised: RunRaised, state: WorkflowState, now: float) -> WorkflowDecision:

@@ -39,10 +39,12 @@ from effactor_interpreters.durable.machine.held_exceptions import (
     StoredState,
     stuck_descendants_error,
 )
+from effactor_interpreters.durable.machine.repeatable_steps import SINCE_START
 from effactor_interpreters.durable.machine.state_machine import DAMAGED, TERMINATED
 from effactor_interpreters.durable.performing.performer import LOG
 from effactor_interpreters.durable.performing.permits import LimitWaits
 from effactor_interpreters.durable.performing.run_steps import awaited_limits
+from effactor_interpreters.durable.pruning import Pruned, RepeatingRun, prune_store
 from effactor_interpreters.durable.records.events import JournalEvent
 from effactor_interpreters.durable.records.formats import RunTooNew
 from effactor_interpreters.durable.records.steps import JournalName
@@ -79,6 +81,8 @@ from effactor_interpreters.storage.errors import StoreFailed
 from effactor_interpreters.storage.postgres_schema import DEFAULT_SCHEMA
 
 if TYPE_CHECKING:
+    from collections.abc import AsyncIterator
+
     from temporalio.client import Client, WorkflowExecution
 
     from effactor_interpreters.durable.engine import PendingRound, RunFilter
@@ -589,19 +593,14 @@ class TemporalEngine:
         return statuses
 
     async def counts(self) -> dict[str, int]:
-        """Count the runs in each state. "stuck" counts only the runs that this worker knows of."""
+        """Count the running runs, and the stuck runs that this worker knows of."""
         async with self._connection.client() as client:
-            condition = f"{listing.ALL} GROUP BY ExecutionStatus"
-            counted = await client.count_workflows(listing.query_of(self._connection, condition))
-        counts: dict[str, int] = dict.fromkeys(("failed", *_STATES.values()), 0)
-        for group in counted.groups:
-            status = WorkflowExecutionStatus.__members__.get(str(group.group_values[0]).upper())
-            counts[_STATES.get(status, "failed")] += group.count
-        counts["stuck"] = 0 if self._worker is None else await self._worker.count_stuck()
-        counts["stuck"] += len(await self._stuck_at_exceptions())
+            query = listing.query_of(self._connection, listing.RUNNING)
+            unfinished = (await client.count_workflows(query)).count
+        stuck = 0 if self._worker is None else await self._worker.count_stuck()
+        stuck += len(await self._stuck_at_exceptions())
         # Clamp at 0, because Temporal's count may lag behind our own count of stuck runs.
-        counts["running"] = max(counts["running"] - counts["stuck"], 0)
-        return counts
+        return {"running": max(unfinished - stuck, 0), "stuck": stuck}
 
     async def stuck_permits(self) -> int:
         """Count the `Limit` permits of runs that are stuck at an exception.
@@ -698,12 +697,13 @@ class TemporalEngine:
         workflow_state = await _checked_state(reader)
         return RunSnapshot(_journal_with_inbox(workflow_state, time.time()))
 
-    async def prune(self, seconds: float, store: Store | None) -> int:
-        """Delete the runs that ended more than *seconds* ago, and return how many there were.
+    async def prune(self, seconds: float, store: Store | None) -> Pruned:
+        """Delete the runs that ended more than *seconds* ago.
 
         Also delete their permits and checkpoints, and old actor replies, from *store*.
         """
-        before = time.time() - seconds
+        now = time.time()
+        before = now - seconds
         listed = await self._list(listing.ALL)
         latest = {workflow.id: workflow for workflow in listed}
         old = {run for run, workflow in latest.items() if _closed_at(workflow) <= before}
@@ -711,20 +711,30 @@ class TemporalEngine:
         if store is not None:
             values = self._environment.programs.values
             await StoredLimits(store.database, self._connection, values).prune(old)
-        until = before
         for workflow in listed:
             if workflow.id in old:
                 await self._delete(workflow)
-            elif _state_of(latest[workflow.id]) == "running":
-                # An unfinished run may resend any of its messages, so keep all actor replies since
-                # its start.
-                until = min(until, workflow.start_time.timestamp())
-        if store is not None:
-            await prune_checkpoints(self._connection, store.database, before, old)
-        # Each call deletes only one batch.
-        while store is not None and await store.prune(until):
-            pass
-        return len(old)
+        if store is None:
+            return Pruned(runs=len(old))
+        await prune_checkpoints(self._connection, store.database, before, old)
+        running = [each for each in latest.values() if _state_of(each) == "running"]
+        repeating = self._repeating_runs(running, before)
+        pruned = await prune_store(store, repeating, now, seconds)
+        return pruned._replace(runs=len(old))
+
+    async def _repeating_runs(
+        self, running: list[WorkflowExecution], started_by: float
+    ) -> AsyncIterator[RepeatingRun]:
+        """Yield the *running* runs that may repeat a step, if they began by *started_by*."""
+        for workflow in running:
+            if workflow.start_time.timestamp() > started_by:
+                continue
+            try:
+                reader = await WorkflowReader.of(self._connection, workflow.id)
+            except LookupError:  # the run was deleted meanwhile
+                continue
+            if (run := await _as_repeating_run(reader)) is not None:
+                yield run
 
     async def _delete(self, workflow: WorkflowExecution) -> None:
         request = service.DeleteWorkflowExecutionRequest(
@@ -744,6 +754,29 @@ def _state_of(workflow: WorkflowExecution) -> State:
 
 def _closed_at(workflow: WorkflowExecution) -> float:
     return math.inf if workflow.close_time is None else workflow.close_time.timestamp()
+
+
+async def _as_repeating_run(reader: WorkflowReader) -> RepeatingRun | None:
+    """Return what `prune` must know about a run, or None if the run can repeat no step."""
+    description = reader.description
+    if _state_of(description) != "running":
+        return None
+    began = description.start_time.timestamp()
+    stuck = RepeatingRun(description.id, began, SINCE_START, is_stuck=True)
+    try:
+        await reader.check_format()
+        decision = (await reader.latest_decision()).decision
+    except StoreFailed:
+        raise
+    except Exception:
+        # A later release has written the history, or a codec fails on it, with any error.
+        return stuck
+    if decision is not None and decision.held is not None:
+        return stuck
+    if decision is None or decision.repeatable_since is None:
+        return None
+    is_stuck = bool(await reader.stuck_reason())
+    return RepeatingRun(description.id, began, decision.repeatable_since, is_stuck)
 
 
 async def _refuse_later_format(reader: WorkflowReader) -> None:

@@ -296,6 +296,8 @@ class WorkflowDecision(NamedTuple):
         children_of_waits: For each of the *waits*, the id of its child run, or "".
         format: The format version that is needed to read *events* and *again*.
         workflow_format: The format version that is needed to carry out this decision.
+        repeatable_since: When the oldest step that the run may perform again began, for `prune`.
+            It is None if there is no such step, and has no meaning if the run is *held*.
     """
 
     at: float
@@ -319,6 +321,7 @@ class WorkflowDecision(NamedTuple):
     children_of_waits: Sequence[str] = ()
     format: int = FIRST_FORMAT
     workflow_format: int = FIRST_FORMAT
+    repeatable_since: float | None = None
 
     @classmethod
     def of_result(cls, run: str, result: RawValue) -> WorkflowDecision | None:
