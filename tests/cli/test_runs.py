@@ -611,6 +611,37 @@ def test_prune_deletes_old_ended_runs(shop: Shell, short: str, long: str) -> Non
 
 
 @pytest.mark.search
+def test_prune_prints_all_that_it_has_deleted(shop: Shell) -> None:
+    sql("INSERT INTO actors (name, version) VALUES ('failed at once', 1)")
+    sql("INSERT INTO limits (name, size, per, idle_at) VALUES ('unused', 1, 1, 0)")
+    sql("INSERT INTO signal_keys VALUES ('waiting', 'key', 'read before Again', 1, 0)")
+    sql("UPDATE runs SET generation = 1")
+    assert lines(shop, "prune shop.db --older-than 0") == [
+        "deleted runs: 2",
+        "deleted replies: 3",
+        "deleted signal keys: 1",
+        "deleted actors without a state: 1",
+        "deleted unused limits: 1",
+    ]
+
+
+@pytest.mark.search
+def test_prune_names_a_run_that_holds_replies_back(shop: Shell) -> None:
+    sql("UPDATE runs SET state = 'stuck' WHERE id = 'waiting'")
+    *_, last_line = lines(shop, "prune shop.db --older-than 0")
+    assert last_line.endswith("are kept, because the run 'waiting' is stuck; repair it, or end it")
+    assert data(shop, "prune shop.db --older-than 0") == {
+        "deleted": 0,
+        "deleted_replies": 0,
+        "deleted_signal_keys": 0,
+        "deleted_actors_without_a_state": 0,
+        "deleted_unused_limits": 0,
+        "held_back_by": "waiting",
+    }
+    assert data(shop, "prune shop.db --older-than 1d")["held_back_by"] is None
+
+
+@pytest.mark.search
 def test_prune_deletes_the_replies_in_another_store(shell: Shell) -> None:
     shell.write("purchases.py", ORDERS)
     python("fill(store='cards.db')")

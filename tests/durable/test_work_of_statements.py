@@ -9,11 +9,13 @@ So these tests have a server without autovacuum, and gather the statistics at ea
 from __future__ import annotations
 
 from contextlib import suppress
+from contextvars import ContextVar
 from functools import partial
 from itertools import pairwise
 from statistics import median
 from typing import TYPE_CHECKING, Any, Final
 
+import httpx
 import pytest
 from durable.database_work import StatementWork, WorkMeter
 from postgres_node import PostgresNode, new_postgres
@@ -21,11 +23,13 @@ from waiting import until
 
 from effactor import ActorSystem, Do, free_call, free_wait_for_signal, program
 from effactor.coordination import Limit
-from effactor.durable import Durable
+from effactor.durable import Durable, ui
 from effactor_interpreters.durable.engine import RunFilter
 from effactor_interpreters.durable.interpreter import sql_engine_of
 from effactor_interpreters.durable.machine import own_permits
 from effactor_interpreters.durable.machine.state_machine import Ending
+from effactor_interpreters.durable.pages import run_list
+from effactor_interpreters.durable.pages.rounds import read_failed_rounds
 from effactor_interpreters.durable.performing import permits
 from effactor_interpreters.durable.records.damage import LARGEST_COUNT
 from effactor_interpreters.durable.records.events import JournalEvent
@@ -49,6 +53,9 @@ from effactor_interpreters.durable.sql import (
 from effactor_interpreters.durable.sql.replica import Replica
 from effactor_interpreters.durable.sql.round_seeds import PreviousRound
 from effactor_interpreters.durable.sql.run_ownership import Ownership
+from effactor_interpreters.runtime.outbox.relays import outbox_of
+from effactor_interpreters.runtime.system.actor_system import system_of
+from effactor_interpreters.runtime.system.metrics import _POLLED_GAUGES
 from effactor_interpreters.storage import actor_leases, checkpoints, outbox, store, timers
 from effactor_interpreters.storage.transactions import Transaction, execute
 from effactor_interpreters.storage.values import Values
@@ -231,6 +238,7 @@ def of_actors() -> dict[str, Transaction[Any]]:
         "find timer": timers.is_set("actor 1", tick.text),
         "cancel timer": timers.apply("actor 1", 1, timers.CancelledTimer("poll"), NOW),
         "ids of actors": execute(store._IDS, "Account", "id 2", 5),
+        "find held replies": execute(store._FIND_REPLY, 0, NOW),
         "prune replies": execute(store._PRUNE, NOW, 5),
         "add entry": outbox.add("actor 1", 10**9, [ENTRY], LEASE, NOW),
         "advance channel": outbox.advance(channel, progress, 5),
@@ -514,6 +522,140 @@ async def test_a_round_costs_no_more_behind_10_000_signals_than_behind_200(
     short = await work_of_a_round(new_store(), statistics, BACKLOGS[backlog], 200, waits=waits)
     long = await work_of_a_round(new_store(), statistics, BACKLOGS[backlog], 10_000, waits=waits)
     assert 0 < long <= 1.2 * short
+
+
+# ---------------------------------------------------------------- gauges and searches by id
+
+_FINISHED_RUNS: Final = """
+    INSERT INTO effactor_runs (id, program, call, digest, state, started, state_changed)
+    SELECT 'order-' || (1000000 + i), 'sync', '', '',
+        CASE i % 3 WHEN 0 THEN 'succeeded' WHEN 1 THEN 'failed' ELSE 'cancelled' END, i, i
+    FROM numbers
+"""
+_FAILED_ROUNDS: Final = """
+    INSERT INTO effactor_rounds (run, failed, failed_at)
+    SELECT 'order-' || (1000000 + i), 1, i FROM numbers
+"""
+_LATER_TIMERS: Final = f"""
+    INSERT INTO {_OUTBOX}
+    SELECT 'actor ' || i, 'timer expire', 1, 0, 'timer ' || i, 1e10 + i, '', '' FROM numbers
+"""  # noqa: S608 - of constants
+# These runs start last, and their ids lie between the others or behind them.
+_UNFINISHED_RUNS: Final = """
+    INSERT INTO effactor_runs (id, program, call, digest, state, started, state_changed)
+    SELECT CASE WHEN i <= 100 THEN 'order-9-' ELSE 'new-' END || i,
+        CASE WHEN i % 50 = 0 THEN 'rare' ELSE 'sync' END, '', '',
+        CASE WHEN i % 40 = 0 THEN 'stuck' ELSE 'running' END, 1e9 + i, 1e9 + i
+    FROM numbers
+"""
+SEARCHES: Final[list[dict[str, Any]]] = [
+    {"prefix": prefix} | filters
+    for prefix in ("order-1000007", "order-10001", "order-9", "new-", "order-", "unknown")
+    for filters in ({}, {"state": "stuck"}, {"state": "failed"}, {"program": "rare"})
+]
+IS_MEASURED: Final = ContextVar("is_measured", default=False)
+
+
+def add_history(first: int, last: int, statistics: str) -> Transaction[None]:
+    for sql in _FINISHED_RUNS, _FAILED_ROUNDS, _LATER_TIMERS:
+        yield from execute(_NUMBERS + sql, first, last)
+    if statistics == "fresh" or (statistics == "stale" and first == 1):
+        yield from analyze()
+
+
+async def work_of_watching(system: ActorSystem, durable: Durable) -> dict[str, int]:
+    """Return the work of each gauge, and of each search by id in the API and in the dashboard."""
+    database = sql_engine_of("", durable).database
+    meter = WorkMeter(database)
+    await meter.start()
+    read = database.read
+    transport = httpx.ASGITransport(ui(durable, allow=lambda *_: "ada"))
+
+    async def measured_read(make: Callable[[], Transaction[Any]]) -> Any:
+        if IS_MEASURED.get():  # the worker's own polls are not
+            return await database.write(lambda: meter.measure(make()))
+        return await read(make)
+
+    async def poll(gauge: str) -> None:
+        for part in system_of(system).parts:
+            await part.gauge(gauge)
+
+    async def open_page(prefix: str, **filters: str) -> None:
+        async with httpx.AsyncClient(transport=transport) as browser:
+            page = await browser.get("http://shop/", params={"id": prefix} | filters)
+        assert page.status_code == 200
+
+    actions: dict[str, Callable[[], Awaitable[object]]] = {
+        gauge: partial(poll, gauge) for gauge in _POLLED_GAUGES
+    }
+    for search in SEARCHES:
+        actions[f"runs with {search}"] = partial(durable.runs, limit=5, **search)
+        actions[f"page with {search}"] = partial(open_page, **search)
+    work: dict[str, int] = {}
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(database, "read", measured_read)
+        token = IS_MEASURED.set(True)
+        for name, action in actions.items():
+            meter.statements.clear()
+            await action()
+            work[name] = sum(statement.work for statement in meter.statements)
+        IS_MEASURED.reset(token)
+    return work
+
+
+@on_sqlite_and_postgres("fresh", "stale", "none")
+async def test_gauges_and_searches_cost_no_more_beside_finished_runs_and_later_timers(
+    new_store: Callable[[], str], statistics: str
+) -> None:
+    async with ActorSystem() as system, Durable(system, new_store(), []) as durable:
+        assert outbox_of(system_of(system))._relays
+        database = sql_engine_of("", durable).database
+        await database.write(partial(execute, _NUMBERS + _UNFINISHED_RUNS, 1, 200))
+        await database.write(partial(add_history, 1, 4_000, statistics))
+        few = await work_of_watching(system, durable)
+        await database.write(partial(add_history, 4_001, 20_000, statistics))
+        many = await work_of_watching(system, durable)
+    assert many["effactor.durable.runs"] > 0
+    # The indexes have become one level deeper.
+    grown = {name: (few[name], many[name]) for name in many if many[name] > 1.5 * few[name] + 20}
+    assert grown == {}
+
+
+@on_sqlite_and_postgres("none")
+async def test_a_search_by_id_finds_the_same_runs_by_either_index(
+    new_store: Callable[[], str],
+) -> None:
+    async with ActorSystem() as system:
+        durable = Durable(system, new_store(), [])
+        database = sql_engine_of("", durable).database
+        await database.start()
+        await database.write(partial(execute, _NUMBERS + _UNFINISHED_RUNS, 1, 200))
+        await database.write(partial(add_history, 1, 400, ""))
+        for search in SEARCHES:
+            filters = {name: value for name, value in search.items() if name != "prefix"}
+            listed = await durable.runs(limit=None, **filters)
+            expected = [run for run in listed if run.id.startswith(search["prefix"])]
+            assert await durable.runs(limit=None, **search) == expected
+            assert await durable.runs(limit=5, **search) == expected[:5]
+            if expected:
+                assert await durable.runs(limit=70, after=expected[0], **search) == expected[1:71]
+            assert await ids_on_pages(database, **search) == sorted(run.id for run in expected)
+        failed = await read_failed_rounds(database, "", "order-10001", 3)
+        assert [each.id for each in failed] == ["order-1000199", "order-1000198", "order-1000197"]
+        failed = await read_failed_rounds(database, "sync", "order-", 2)
+        assert [each.id for each in failed] == ["order-1000400", "order-1000399"]
+        assert await read_failed_rounds(database, "rare", "order-", 2) == []
+
+
+async def ids_on_pages(
+    database: Database, prefix: str, state: str = "", program: str = ""
+) -> list[str]:
+    selection = run_list.RunSelection(state, program, prefix, None)
+    ids: list[str] = []
+    while page := await run_list.read_page(database, selection):
+        ids += [run.id for run in page]
+        selection = selection._replace(after=run_list.RunKey("", 0, ids[-1]))
+    return ids
 
 
 # ---------------------------------------------------------------- the runs of one workflow

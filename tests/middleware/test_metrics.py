@@ -7,6 +7,7 @@ import gc
 import subprocess
 import sys
 import weakref
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
@@ -24,6 +25,7 @@ from effactor import (
     Message,
     fail,
     free_wait_for_signal,
+    handler,
     pool,
     program,
 )
@@ -88,6 +90,69 @@ def test_handlers_and_asks_are_timed_by_their_outcome(meters: Meters) -> None:
     }
     assert meters.values("actor.restarts") == {"sim Worker": 1}
     assert meters.values("dead_letters") == {"sim Work": 1}
+
+
+class Ledger(Worker, persistent="ledger"):
+    def save_state(self) -> int:
+        return 0
+
+    def load_state(self, state: int) -> None:
+        pass
+
+
+class Overlapping(Actor[Work], concurrency=3):
+    @handler
+    async def work(self, message: Work) -> None:
+        await asyncio.sleep(message.seconds)
+
+
+@pytest.mark.parametrize(
+    ("actor", "name"),
+    [
+        (Worker, "Worker"),
+        (pool(Worker, 2), "Worker"),
+        (Overlapping, "Overlapping"),
+        (Ledger, "Ledger"),
+    ],
+)
+def test_a_gauge_has_the_age_of_the_oldest_running_handler_of_each_class(
+    meters: Meters, actor: Any, name: str
+) -> None:
+    async def scenario() -> None:
+        async with ActorSystem("s", store="actors.db") as system:
+            trace_messages(system, meter_provider=meters.provider)
+            first = await system.spawn(actor, "first")
+            second = await system.spawn(actor, "second")
+            await first.ask(Work(100))
+            assert meters.values("handler.age") == {f"s {name}": 0}
+            await second.tell(Work(20))
+            await asyncio.sleep(5)
+            await first.tell(Work(40))
+            await second.tell(Work(1))
+            await asyncio.sleep(10)
+            assert meters.values("handler.age") == {f"s {name}": pytest.approx(15, abs=0.5)}
+            await asyncio.sleep(10)
+            assert meters.values("handler.age") == {f"s {name}": pytest.approx(20, abs=0.5)}
+            await first.stop("now")
+            await first.join()
+            assert meters.values("handler.age") == {f"s {name}": 0}
+
+    assert simulate(scenario, jitter=0).error is None
+
+
+@pytest.mark.parametrize("dispatcher", [None, "thread"])
+async def test_the_age_of_a_handler_grows_while_it_blocks_its_thread_or_the_loop(
+    meters: Meters, dispatcher: Any
+) -> None:
+    class Blocking(Actor[str]):
+        def on_receive(self, message: str) -> float:
+            with ThreadPoolExecutor(1) as exporter:
+                return exporter.submit(meters.values, "handler.age").result()["s Blocking"]
+
+    async with ActorSystem("s") as system:
+        trace_messages(system, meter_provider=meters.provider)
+        ref = await system.spawn(Blocking, dispatcher=dispatcher)
+        assert await ref.ask("how old are you?") > 0
 
 
 async def test_many_actors_of_a_class_are_one_series_which_needs_no_turn_of_the_loop(

@@ -289,7 +289,7 @@ def test_no_wrong_value_in_any_column_stops_another_run_or_fails_a_view(where: s
 _COLUMNS_OF_ROUNDS_AND_WORKERS = {
     "rounds": {
         "text": ["program", "call", "digest", "body", "failure"],
-        "bigint": ["ended", "items_at_end", "failed"],
+        "bigint": ["ended", "failed"],
         "float8": ["failed_at"],
     },
     "runs": {"text": ["next_round"], "bigint": ["first_generation", "first_epoch"]},

@@ -58,7 +58,10 @@ def _search_failed(program: str, prefix: str, most: int) -> Transaction[list[Rou
             for run, is_of_program in rows
         ]
 
-    ids = yield from id_search.narrow(read_latest, partial(id_search.ids_with_prefix, prefix), most)
-    rows = yield from execute_many(_READ_FAILED_OF_ID, [(program, run) for run in ids])
+    by_prefix = partial(id_search.ids_with_prefix, prefix)
+    by_program = partial(id_search.ids_of, "", program)
+    ids = yield from id_search.narrow(read_latest, [by_prefix, by_program], most)
+    wanted = [(program, run) for run in ids if run.startswith(prefix)]
+    rows = yield from execute_many(_READ_FAILED_OF_ID, wanted)
     found = [readable(RoundsOfId(*row)) for row in rows]
     return sorted(found, key=lambda rounds: rounds.failed_at or 0.0, reverse=True)[:most]

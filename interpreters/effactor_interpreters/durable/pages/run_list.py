@@ -104,9 +104,9 @@ async def _read_of_state(
 
 def _read_by_id(selection: RunSelection) -> Transaction[list[RunInList]]:
     """Read a page of the runs whose ids start with the prefix, in the order of the ids."""
-    ids = yield from id_search.narrow(
-        partial(_first_with_prefix, selection), partial(_with_filters, selection), PAGE_SIZE + 1
-    )
+    by_filters = partial(id_search.ids_of, selection.state, selection.program)
+    in_order = partial(_first_with_prefix, selection)
+    ids = yield from id_search.narrow(in_order, [by_filters], PAGE_SIZE + 1)
     previous = "" if selection.after is None else selection.after.id
     wanted = sorted(run for run in ids if run.startswith(selection.prefix) and run > previous)
     sql = f"SELECT {LIST_COLUMNS} FROM effactor_runs WHERE id {{IN $1}} ORDER BY id"  # noqa: S608 - of constants
@@ -126,16 +126,3 @@ def _first_with_prefix(
     rows = yield from execute(sql, first, previous, selection.state, selection.program, limit)
     candidates = [id_search.Candidate(str(run), bool(matches)) for run, matches in rows]
     return [each for each in candidates if each.id.startswith(selection.prefix)]
-
-
-def _with_filters(selection: RunSelection, limit: int) -> Transaction[list[str]]:
-    """Read the ids of some runs of the selected state and program, whatever their prefix."""
-    of_state = "state = $1" if selection.state else "$1 = ''"
-    of_program = "program = $2" if selection.program else "$2 = ''"
-    # The order is that of the index which serves these filters.
-    order = "program, state, started, id" if selection.program else "state, started, id"
-    sql = f"""
-        SELECT id FROM effactor_runs WHERE {of_state} AND {of_program} ORDER BY {order} LIMIT $3
-    """  # noqa: S608 - the values are parameters
-    rows = yield from execute(sql, selection.state, selection.program, limit)
-    return [str(run) for [run] in rows]

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from effactor_interpreters.storage.transactions import execute
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Sequence
 
     from effactor_interpreters.storage.transactions import Transaction
 
@@ -33,19 +33,20 @@ class Candidate(NamedTuple):
 
 def narrow(
     read_in_order: Callable[[int], Transaction[list[Candidate]]],
-    read_unordered: Callable[[int], Transaction[list[str]]],
+    other_indexes: Sequence[Callable[[int], Transaction[list[str]]]],
     page_size: int | None,
 ) -> Transaction[list[str]]:
     """Return a short list of ids that includes the page. The caller filters and sorts it.
 
-    Both functions take the most rows to read. *read_unordered* reads the other index, whose ids
-    include all matches. Without a *page_size*, the page has all matches.
+    Each function takes the most rows to read. Each of *other_indexes* reads the ids that pass one
+    of the filters, in any order. Without a *page_size*, the page has all matches.
     """
     limit = _FIRST_READ
     while True:
-        ids = yield from read_unordered(limit)
-        if len(ids) < limit:
-            return ids
+        for read_ids in other_indexes:
+            ids = yield from read_ids(limit)
+            if len(ids) < limit:
+                return ids
         candidates = yield from read_in_order(limit)
         matches = [each.id for each in candidates if each.matches][:page_size]
         if len(candidates) < limit or len(matches) == page_size:
@@ -57,3 +58,15 @@ def ids_with_prefix(prefix: str, limit: int) -> Transaction[list[str]]:
     """Read the first *limit* ids that begin with *prefix*."""
     rows = yield from execute(_READ_IDS, prefix, limit)
     return [run for [run] in rows if str(run).startswith(prefix)]
+
+
+def ids_of(state: str, program: str, limit: int) -> Transaction[list[str]]:
+    """Read the ids of *limit* runs of a state and a program. An empty filter matches all runs."""
+    of_state = "state = $1" if state else "$1 = ''"
+    of_program = "program = $2" if program else "$2 = ''"
+    # The order is that of the index which serves these filters.
+    order = "program, state, started, id" if program else "state, started, id"
+    sql = f"""
+        SELECT id FROM effactor_runs WHERE {of_state} AND {of_program} ORDER BY {order} LIMIT $3
+    """  # noqa: S608 - the values are parameters
+    return [str(run) for [run] in (yield from execute(sql, state, program, limit))]
