@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 import yaml
 from durable.every_engine import on_engines
-from lives import Book, Engine, Knock, as_main, engine_of, let_fail, simulated, waits
+from lives import Book, Engine, Knock, Note, as_main, engine_of, let_fail, simulated, waits
 from meters import Meters
 from opentelemetry.exporter.prometheus import PrometheusMetricReader
 from opentelemetry.sdk.metrics import MeterProvider
@@ -502,12 +502,15 @@ SHARED_GAUGES = (
     "effactor_runs_without_worker",
     "effactor_signals_without_round",
     "effactor_limit_",
+    "effactor_outbox_",
 )
 
 
-def alerts() -> list[str]:
-    [rules] = re.findall(r"```yaml\n(.*?)```", GUIDE.read_text(encoding="utf-8"), re.DOTALL)
-    return [rule["expr"] for rule in yaml.safe_load(rules)["groups"][0]["rules"]]
+def alerts(group: str) -> list[str]:
+    blocks = re.findall(r"```yaml\n(.*?)```", GUIDE.read_text(encoding="utf-8"), re.DOTALL)
+    groups = {each["name"]: each for block in blocks for each in yaml.safe_load(block)["groups"]}
+    assert groups.keys() == {"effactor", "effactor-actors"}
+    return [rule["expr"] for rule in groups[group]["rules"]]
 
 
 def scraped() -> dict[str, list[dict[str, str]]]:
@@ -531,9 +534,29 @@ async def test_the_metrics_and_labels_of_the_alerts_exist(engine: Engine) -> Non
             series = scraped()
     finally:
         provider.shutdown()
-    assert len(alerts()) == 7
+    assert len(alerts("effactor")) == 7
     assert "error_type" in series["effactor_step_failures_total"][0]
-    for alert in alerts():
+    check_metrics_and_labels(alerts("effactor"), series)
+
+
+async def test_the_metrics_and_labels_of_the_alerts_for_actors_exist(tmp_path: Path) -> None:
+    provider = MeterProvider([PrometheusMetricReader()], shutdown_on_exit=False)
+    try:
+        async with ActorSystem(store=tmp_path / "actors.db") as system:
+            trace_messages(system, meter_provider=provider)
+            with pytest.raises(TypeError):
+                await virtual(Book, "book").ask(Note("a", "soon"))  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
+            polled = {"effactor_outbox_entries", "effactor_outbox_due_age_seconds"}
+            await until(lambda: polled <= scraped().keys())
+            series = scraped()
+    finally:
+        provider.shutdown()
+    assert len(alerts("effactor-actors")) == 5
+    check_metrics_and_labels(alerts("effactor-actors"), series)
+
+
+def check_metrics_and_labels(rules: list[str], series: dict[str, list[dict[str, str]]]) -> None:
+    for alert in rules:
         # An aggregation applies to the selectors that follow it, until the next one.
         for part in re.split(r"(?=\b\w+ by \(job)", alert):
             grouped_by = {label for _, label in AGGREGATION.findall(part) if label}
@@ -545,5 +568,6 @@ async def test_the_metrics_and_labels_of_the_alerts_exist(engine: Engine) -> Non
 
 
 def test_no_alert_adds_up_a_gauge_that_replicas_share() -> None:
-    shared = [alert for alert in alerts() if any(name in alert for name in SHARED_GAUGES)]
+    rules = alerts("effactor") + alerts("effactor-actors")
+    shared = [alert for alert in rules if any(name in alert for name in SHARED_GAUGES)]
     assert {function for alert in shared for function, _ in AGGREGATION.findall(alert)} == {"max"}
