@@ -257,7 +257,7 @@ async def test_pruning_keeps_the_progress_and_latest_keys_of_a_run_with_again(
         await durable.signal("forever", "second", key="ada-key-mark")
         await waits(durable, "forever", "signal 'never'")
         await durable.prune(0)
-        assert marks_in(*databases.engines) - {"earlier"} == {"progress", "key"}
+        assert marks_in(*databases.engines) == {"progress", "key"}
 
         await cancel(durable, "forever")
         await durable.prune(0)
