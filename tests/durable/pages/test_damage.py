@@ -18,6 +18,7 @@ from pydantic import TypeAdapter
 from sample_rounds import run_rounds, sync
 from ui_clients import mounted
 from waiting import until
+from wrong_values import FORGED_JSON, OF_ANY_TYPE, wrong_values
 
 from effactor import Do, free_ask, free_call, free_sleep, free_wait_for_signal, program, virtual
 from effactor.cli._main import main
@@ -135,37 +136,18 @@ class Damage(NamedTuple):
         return f"UPDATE effactor_{self.table} SET {change} WHERE {self.rows or ROWS[self.table]}"  # noqa: S608
 
 
-_FORGED_JSON = (
-    "[1]",
-    '{"stored":1,"found":2,"position":3}',
-    '{"begun":[{"position":"0","kind":"step","name":5}],"cancelled":7}',
-    '{"set_aside":{"x":"y"}}',
-    r'[["0","timer","\ud800",-1e999],[[],1,2,"x"]]',
-    '[0,1,"x"]',
-    "[" * 5_000,
-)
 _FORGED_EXCEPTION = json.dumps(dict.fromkeys(HeldException._fields, 1))
-_OF_ANY_TYPE = ("'x'", "x'ff'", "CAST(x'ff' AS text)")  # which only SQLite stores
 
 
 def damages(where: str) -> list[Damage]:
     """List the wrong values of each column. Those of a primary key would only make another row."""
-    is_postgres = "://" in where
-    infinite = ["'NaN'", "'-Infinity'"] if is_postgres else ["9e999", "-9e999"]
-    by_type = {
-        "text": ["''", "'x'", *(f"'{text}'" for text in _FORGED_JSON)],
-        "bigint": ["-1", str(2**63 - 1)],
-        "float8": ["1e300", *infinite],
-    }
     return [
         Damage(table.name, column, value)
         for table in tables()
         for column, kind in zip(table.columns, table.types, strict=True)
         if column not in {"id", "run", "n", "work", "path", "child"}
         if (table.name, column) not in {("limits", "name"), ("actors", "name")}
-        for value in dict.fromkeys(
-            ["NULL", *by_type.get(kind, ()), *(() if is_postgres else _OF_ANY_TYPE)]
-        )
+        for value in wrong_values(where, kind)
         if value != "NULL" or column not in {"first_epoch", "format"}  # the database refuses it
         if (column, value) != ("wake", "NULL")  # it means that only a signal wakes the run
         # Any text there is the name of another signal, so the run rightly keeps waiting.
@@ -260,7 +242,7 @@ ON_SQLITE = {
     Damage("progress", "latest", "CAST(x'ff' AS text)"): "",
     Damage("runs", "crashes", "NULL"): "stuck",
     Damage("runs", "inbox_count", "NULL"): "stuck",
-    Damage("events", "reaction", f"'{_FORGED_JSON[2]}'"): "stuck",
+    Damage("events", "reaction", f"'{FORGED_JSON[2]}'"): "stuck",
     Damage("inbox", "n", "'x'"): "stuck",
     Damage("limits", "size", "0"): "",
 }
@@ -314,7 +296,7 @@ def test_a_damaged_column_of_rounds_or_workers_fails_no_view(where: str, table: 
         )
 
     asyncio.run(prepare())
-    of_any_type = () if "://" in where else _OF_ANY_TYPE[1:]
+    of_any_type = () if "://" in where else OF_ANY_TYPE[1:]
     # The counts come last, because a view shows a failure only while its count is readable.
     for kind in "text", "float8", "bigint":
         for value in "NULL", *of_any_type, *_WRONG_VALUES[kind]:

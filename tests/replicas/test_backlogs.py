@@ -1,0 +1,253 @@
+"""A backlog for one receiver holds up nobody else, stays in the database, and is logged."""
+
+from __future__ import annotations
+
+import asyncio
+from collections import Counter
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final
+
+import pytest
+from lease_rows import query, store_of
+from replicas.copies import ADA, Diary, clock, on_each_store, once, read, replicas, until_delivered
+from waiting import eventually, until
+
+from effactor import Actor, ActorSystem, virtual
+from effactor.interpreters import Simulation, simulate
+from effactor_interpreters.runtime.outbox import limits, relay
+from effactor_interpreters.runtime.outbox.relays import outbox_of
+from effactor_interpreters.runtime.system.actor_system import system_of
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
+LIMIT: Final = 3
+MOST_IN_MEMORY: Final = 2 * LIMIT  # a claim can exceed the limit by one batch
+SENDERS: Final = 20
+
+
+class Mailer(Actor[str]):
+    """It sends each mail with `transport`, which a test replaces."""
+
+    sent: Counter[str]
+
+    async def on_receive(self, message: str) -> None:
+        await self.transport(message)
+        self.sent[message] += 1
+
+    async def transport(self, mail: str) -> None: ...
+
+
+@pytest.fixture(autouse=True)
+def small_limits(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(limits, "MAX_CHANNELS_OF_RECEIVER", LIMIT)
+    monkeypatch.setattr(limits, "CLAIMED_AT_ONCE", LIMIT)
+    monkeypatch.setattr(limits, "MAX_RECEIVERS_OF_GROUP", 5)
+    monkeypatch.setattr(Mailer, "transport", Mailer.transport)  # this restores it afterwards
+    monkeypatch.setattr(Mailer, "sent", Counter[str](), raising=False)
+
+
+def use_transport(transport: Callable[[str], Awaitable[object]]) -> None:
+    Mailer.sent.clear()
+    setattr(Mailer, "transport", staticmethod(transport))  # noqa: B010 - mypy forbids an assignment
+
+
+async def send(system: ActorSystem, sender: object, mailer: str, *texts: object) -> None:
+    async def tell(_diary: Diary) -> None:
+        for text in texts or [sender]:
+            await virtual(Mailer, mailer).tell(f"{mailer} {text}")
+
+    await system.ask(virtual(Diary, str(sender)), tell)
+
+
+async def send_many(system: ActorSystem, mailer: str) -> None:
+    for sender in range(SENDERS):
+        await send(system, sender, mailer)
+
+
+def in_memory(system: ActorSystem) -> int:
+    return len(outbox_of(system_of(system)).relay_of(store_of(system))._deliveries)
+
+
+def in_virtual_time(scenario: Callable[[], Awaitable[None]]) -> None:
+    async def run(sim: Simulation) -> bool:
+        sim.allow(ValueError, ConnectionError)
+        await scenario()
+        return True
+
+    for seed in range(2):
+        ended = simulate(run, seed, jitter=0)
+        if ended.error is not None:
+            raise ended.error
+        assert ended.value
+
+
+async def check_that_others_proceed(system: ActorSystem) -> None:
+    await send(system, 0, "quick")
+    await system.ask(ADA, once(0, "ring"))
+    await until(lambda: Mailer.sent["quick 0"])
+    await eventually(partial(system.ask, ADA, read), ["ring"])
+
+
+@on_each_store
+async def test_a_slow_receiver_delays_no_other_of_its_class_and_later_gets_each_message_once(
+    first: ActorSystem, second: ActorSystem
+) -> None:
+    is_up = asyncio.Event()
+    use_transport(lambda mail: is_up.wait() if "slow" in mail else asyncio.sleep(0))
+    await send_many(first, "slow")
+    await check_that_others_proceed(first)
+    await until(lambda: max(in_memory(first), in_memory(second)) <= MOST_IN_MEMORY)
+    is_up.set()
+    await until_delivered(first)
+    assert Mailer.sent == Counter(["quick 0", *(f"slow {sender}" for sender in range(SENDERS))])
+
+
+@on_each_store
+async def test_nor_does_its_backlog_that_a_dead_process_has_left(
+    first: ActorSystem, second: ActorSystem
+) -> None:
+    is_up = asyncio.Event()
+    use_transport(lambda mail: is_up.wait() if "slow" in mail else asyncio.sleep(0))
+    await send(first, "model", "slow")
+    # Copy that channel for other senders, and last for another receiver.
+    channel = """
+        INSERT INTO effactor_channels (sender, receiver, needs, holder, expires, length)
+        SELECT $1, replace(receiver, 'slow', $2), needs, 'dead', $3, 1 FROM effactor_channels
+        WHERE sender = 'diary/model'
+    """
+    entry = """
+        INSERT INTO effactor_outbox (sender, receiver, version, n, id, at, needs, body)
+        SELECT $1, replace(receiver, 'slow', $2), 1, 0, id, at, needs, replace(body, 'slow', $2)
+        FROM effactor_outbox WHERE sender = 'diary/model'
+    """
+    for number, mailer in enumerate([*["slow"] * SENDERS, "quick"]):
+        await query(first, entry, str(number), mailer)
+        await query(first, channel, str(number), mailer, float(number))
+    store_of(first).database.hints.wake_all()
+    await until(lambda: Mailer.sent["quick model"])
+    await until(lambda: max(in_memory(first), in_memory(second)) <= MOST_IN_MEMORY)
+    is_up.set()
+    await until_delivered(first)
+    assert Mailer.sent["slow model"] == 1 + SENDERS
+
+
+def test_a_receiver_that_is_down_is_tried_by_few_of_its_senders_and_delays_nobody() -> None:
+    async def scenario() -> None:
+        tried: list[str] = []
+        back_at = clock() + 300
+
+        async def transport(mail: str) -> None:
+            if "down" in mail and clock() < back_at:
+                tried.append(mail)
+                raise ConnectionError
+
+        use_transport(transport)
+        async with replicas(1) as [system]:
+            await send_many(system, "down")
+            await check_that_others_proceed(system)
+            await asyncio.sleep(300 + 61)
+            assert len(Mailer.sent) == 1 + SENDERS
+        assert len(set(tried)) <= MOST_IN_MEMORY
+
+    in_virtual_time(scenario)
+
+
+@pytest.mark.parametrize(
+    ("error", "mailers"), [(ValueError, ["one"] * 8), (ConnectionError, list("abcdefgh"))]
+)
+def test_channels_that_keep_failing_make_way(error: type[Exception], mailers: list[str]) -> None:
+    async def transport(mail: str) -> None:
+        attempts[mail] += 1
+        if "bad" in mail:
+            raise error
+
+    async def scenario() -> None:
+        use_transport(transport)
+        attempts.clear()
+        async with replicas(1) as [system]:
+            for sender, mailer in enumerate(mailers):
+                await send(system, sender, mailer, f"bad {sender}")
+            for sender in range(SENDERS):
+                await send(system, f"good {sender}", "one")
+            await asyncio.sleep(10)
+            assert len(Mailer.sent) == SENDERS
+            assert in_memory(system) < len(mailers)
+        assert {count for mail, count in attempts.items() if "bad" in mail} <= {4, 5, 6}
+
+    attempts = Counter[str]()
+    in_virtual_time(scenario)
+
+
+def test_senders_with_long_queues_take_turns_and_each_keeps_its_order() -> None:
+    async def scenario() -> None:
+        use_transport(lambda _: asyncio.sleep(0.1))
+        async with replicas(1) as [system]:
+            for sender in range(8):
+                await send(system, sender, "one", *(f"{sender} {n:02}" for n in range(15)))
+            await send(system, "last", "one")
+            await asyncio.sleep(60)
+        mails = list(Mailer.sent.elements())
+        assert len(mails) == 8 * 15 + 1
+        assert mails.index("one last") < 40
+        for sender in range(8):
+            own = [mail for mail in mails if mail.startswith(f"one {sender}")]
+            assert own == sorted(own)
+
+    in_virtual_time(scenario)
+
+
+def test_an_old_backlog_is_logged_but_not_for_each_message(
+    caplog: pytest.LogCaptureFixture,
+) -> None:
+    async def scenario() -> None:
+        caplog.clear()
+        use_transport(lambda _: asyncio.sleep(7))
+        async with replicas(1) as [system]:
+            await send_many(system, "slow")
+            await asyncio.sleep(59)
+            assert not caplog.text
+            await asyncio.sleep(200)
+        [warning] = caplog.messages
+        assert "has a backlog" in warning
+        assert "/slow has waited 63 s" in warning
+
+    in_virtual_time(scenario)
+
+
+def test_a_shutdown_still_delivers_the_backlog_of_a_quick_receiver() -> None:
+    async def scenario() -> None:
+        use_transport(lambda _: asyncio.sleep(0.01))
+        async with replicas(1) as [system]:
+            await send_many(system, "quick")
+            assert not Mailer.sent
+        assert len(Mailer.sent) == SENDERS
+
+    in_virtual_time(scenario)
+
+
+async def _refuse(_mail: str) -> None:
+    raise ConnectionError
+
+
+@pytest.mark.parametrize(
+    ("transport", "longest"),
+    [(_refuse, 0), (lambda _: asyncio.sleep(1), relay.DRAIN_TIMEOUT + MOST_IN_MEMORY)],
+    ids=["failing", "slow"],
+)
+def test_a_shutdown_leaves_the_backlog_of_another_receiver_to_the_next_process(
+    transport: Any, longest: float
+) -> None:
+    async def scenario() -> None:
+        use_transport(transport)
+        async with replicas(1) as [system]:
+            await send_many(system, "one")
+            began = clock()
+        assert clock() - began <= longest
+        earlier = len(Mailer.sent)
+        use_transport(lambda _: asyncio.sleep(0))
+        async with replicas(1) as [system]:
+            await until_delivered(system)
+        assert earlier + len(Mailer.sent) == SENDERS
+
+    in_virtual_time(scenario)
