@@ -22,7 +22,7 @@ from time import monotonic, sleep, time
 from traceback import format_stack
 from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any, Final
-from unittest.mock import Mock
+from unittest.mock import Mock, patch
 from uuid import uuid4
 
 import confluent_kafka
@@ -30,6 +30,7 @@ import confluent_kafka.admin
 import pytest
 from kafka_node import PASSWORD, USER
 from kafka_servers import new_name
+from replicas.copies import ADA, until_delivered
 from waiting import until
 from worlds import Simulated
 
@@ -46,9 +47,11 @@ from effactor_interpreters.brokers.kafka import catalog, connection, consumer_gr
 from effactor_interpreters.brokers.kafka.clients import poll
 from effactor_interpreters.brokers.kafka.poll_and_commit import TOPIC_IN_CLIENT_ID, ConsumerSession
 from effactor_interpreters.brokers.kafka.writer import RecordWriter
+from effactor_interpreters.runtime.outbox.receivers import Receivers
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterator
+    from pathlib import Path
 
     from kafka_node import KafkaAddress, KafkaNode
 
@@ -222,6 +225,24 @@ async def test_publish_returns_when_kafka_has_the_record_where_java_would_put_it
     assert headers == {plain: 4, (("effactor-key", b"int"), *plain): 1}
     with pytest.raises(ValueError, match="has partitions 0 to 6, got 7"):
         await broker._backend.publish(orders, Order("a", 1), None, None, 7)
+
+
+async def test_a_process_that_has_never_used_a_topic_publishes_what_an_outbox_has_for_it(
+    at: Kafka, tmp_path: Path
+) -> None:
+    async def publish(_diary: object) -> None:
+        await first.publish(topic(at.name, Order, partitions=3), Order("a", 1), key=21)
+
+    store = tmp_path / "shop.db"
+    with patch.object(Receivers, "send", side_effect=ConnectionError):
+        async with ActorSystem(store=store, broker=at.broker()) as first:
+            await first.ask(ADA, publish)
+    async with ActorSystem(store=store, broker=at.broker()) as second:
+        await until_delivered(second)
+    [record] = await at.read(at.name)
+    assert at.partitions(at.name) == 3
+    assert (record.key(), json.loads(record.value())) == (b"21", {"customer": "a", "amount": 1})
+    assert ("effactor-type", f"{__name__}:Order".encode()) in record.headers()
 
 
 def counting(

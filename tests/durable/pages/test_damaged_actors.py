@@ -172,7 +172,9 @@ async def deliver(where: str, lines_at_risk: Sequence[str]) -> list[str]:
         with suppress(Exception):
             await system.ask(virtual(Diary, "idle"), "line", timeout=0.05, options=options)
         await system.ask(HEALTHY, lambda _: None, options=SendOptions(id="another write"))
-        await system.persistent_ids(Diary)
+        ids = await system.persistent_ids(Diary)
+        assert "healthy" in ids
+        assert {type(each) for each in ids} == {str}
         for gauge in "effactor.outbox.entries", "effactor.outbox.due.age":
             readings = await outbox_of(system_of(system)).gauge(gauge)
             assert all(0 <= reading.value < 1e10 for reading in readings)
@@ -235,13 +237,14 @@ EXPECTED: Final = {
     Damage("message", "attempts", "NULL"): "retry",
     Damage("message", "state", "'x'"): "retry",
     Damage("timer", "at", "NULL"): "discard",
-    Damage("timer", "id", "'x'"): "discard",
+    Damage("timer", "id", f"'{'x' * 2000}'"): "discard",
     Damage("actor", "version", "NULL"): "nothing",
+    Damage("actor", "whole_id", "'x'"): "nothing",
     Damage("reply", "body", "'x'"): "nothing",
 }
 
 
-@pytest.mark.parametrize("damage", EXPECTED, ids=" ".join)
+@pytest.mark.parametrize("damage", EXPECTED, ids=lambda damage: " ".join(damage)[:40])
 def test_a_damaged_row_stops_only_itself_and_has_a_way_out(
     where: str, damage: Damage, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -277,9 +280,9 @@ def test_a_timer_that_is_not_due_holds_up_no_other_although_it_has_a_holder(wher
 def test_a_repaired_timer_is_still_due_at_its_time_and_a_damaged_entry_is_listed_first(
     where: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    async def change(sql: str) -> list[tuple[Any, ...]]:
+    async def change(sql: str) -> Sequence[Row]:
         async with outsider(path=where) as web:
-            return list(await engine_of(web).database.write(partial(execute, sql)))
+            return await engine_of(web).database.write(partial(execute, sql))
 
     async def set_timers() -> None:
         async with replicas(1, where) as [system]:
