@@ -166,6 +166,17 @@ async def test_large_equal_and_odd_messages_arrive_unchanged(url: str) -> None:
 
 
 @on_both
+async def test_the_largest_message_arrives_and_a_larger_message_is_refused(url: str) -> None:
+    largest = "x" * ((15 << 20) - 200)
+    async with systems(1, url) as (system,):
+        loop = system.messages(texts)
+        with pytest.raises(Unencodable, match="at most 15 MiB; store the data"):
+            await system.publish(texts, largest + "x" * 200)
+        await asyncio.gather(system.publish(texts, "y" * 99_000), system.publish(texts, largest))
+        assert sorted(map(len, await take(loop, 2))) == [99_000, len(largest)]
+
+
+@on_both
 async def test_schemas_do_not_hear_each_other_even_if_their_names_are_long(url: str) -> None:
     schema = f"{url}?schema={'s' * 62}"
     async with systems(2, f"{schema}a") as (first, second), systems(1, f"{schema}b") as (other,):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import sys
 from functools import wraps
 from typing import TYPE_CHECKING, Any, ParamSpec
 
@@ -16,6 +17,7 @@ from effactor.errors import StoreFailed
 from effactor.streams import received
 from effactor.topics import topic
 from effactor_interpreters.storage import postgres_broadcast
+from effactor_interpreters.storage.broadcast import MAX_TEXT
 from effactor_interpreters.storage.postgres_schema import DEFAULT_SCHEMA
 
 if TYPE_CHECKING:
@@ -230,6 +232,41 @@ async def test_foreign_notifications_do_no_harm(
             postgres_server.sql(f"NOTIFY {channel}, '{payload}'", postgres_url)
         await system.publish(numbers, 1)
         assert await first_of(loop) == 1
+
+
+@pytest.mark.parametrize(
+    "piece",
+    [
+        "n || '/999999999 ' || repeat('x', 7900)",
+        "n || '/2000 ' || repeat('x', 7900)",
+        "n + 1 || '/2000 ' || repeat('x', 7900)",
+        "n || '/1 ' || repeat('x', 7900)",
+        "n || '/2100 ' || chr(128512) || repeat('x', 7900)",
+    ],
+    ids=["too many", "beyond the count", "no first piece", "after the last", "wide characters"],
+)
+@live
+async def test_unfinished_pieces_take_no_more_memory_than_the_largest_text(
+    postgres_server: PostgresNode, postgres_url: str, piece: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    sizes = [0]
+    on_notification = vars(postgres_broadcast.NotifyBroadcast)["_on_notification"]
+
+    def measure(broadcast: object, *details: object) -> None:
+        on_notification(broadcast, *details)
+        pieces = vars(broadcast)["_pieces"]
+        sizes.append(len(pieces) * sys.getsizeof(pieces[0]) if pieces else 0)
+
+    monkeypatch.setattr(postgres_broadcast.NotifyBroadcast, "_on_notification", measure)
+    channel = postgres_broadcast.channel_of(DEFAULT_SCHEMA)
+    flood = f"SELECT count(pg_notify('{channel}', {piece})) FROM generate_series(1, 2500) AS n"  # noqa: S608
+    async with ActorSystem(broker=postgres_url) as system:
+        loop = system.messages(numbers)
+        await asyncio.to_thread(postgres_server.sql, flood, postgres_url)
+        await system.publish(numbers, 1)
+        assert await first_of(loop) == 1
+    assert len(sizes) > 2500
+    assert max(sizes) <= MAX_TEXT
 
 
 @live

@@ -616,7 +616,7 @@ async def test_storing_the_next_tick_does_not_deadlock_with_a_commit_that_cancel
         channel = outbox.HeldChannel("diary/ada", "timer job", "", "")
         next_tick = partial(timers.schedule_next_tick, channel, tick, 1, 0)
         database: Any = store_of(system).database
-        commit = await vars(database)["_connect"]()
+        commit = await getattr(database, "_connect")()  # noqa: B009 - it is private
         try:
             await commit.execute(f'SET search_path = "{database.schema}"')
             async with commit.transaction():

@@ -241,7 +241,7 @@ class CountingServer:
 async def test_hints_in_quick_succession_share_a_notify() -> None:
     server = CountingServer()
     no_pool = cast("ConnectionPool", None)  # only listeners use it
-    hints = NotifyHints(cast("Database", server), no_pool)
+    hints = NotifyHints(cast("Database", server), no_pool, check=lambda _: asyncio.sleep(0))
     for _ in range(5):
         hints.send("news")
         await asyncio.sleep(0.001)

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import TYPE_CHECKING, Any, Final, Protocol
 
 if TYPE_CHECKING:
     from collections.abc import Coroutine
+
+MAX_TEXT: Final = 16 << 20
+"""The most characters in a text. A receiver keeps no more than that of an unfinished text."""
 
 
 class BroadcastOwner(Protocol):
@@ -34,7 +37,7 @@ class Broadcast(Protocol):
         """Listen from now on, and reconnect whenever necessary. A second call does nothing."""
 
     async def send(self, text: str) -> None:
-        """Send an ASCII text, and return when our own owner has received it.
+        """Send an ASCII text of up to `MAX_TEXT` characters, and wait until our own owner has it.
 
         Raises:
             StoreFailed: If the text was not sent, or if we cannot tell whether it was.

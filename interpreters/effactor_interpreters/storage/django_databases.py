@@ -32,7 +32,7 @@ _TEST_STATE: Final = PrivateNames(
 # The libpq connection parameters that asyncpg understands too. The others only tune Django's own
 # driver.
 _SHARED_OPTIONS: Final = (
-    *("application_name", "passfile", "service", "target_session_attrs"),
+    *("application_name", "connect_timeout", "passfile", "service", "target_session_attrs"),
     *("sslcert", "sslcrl", "sslkey", "sslmode", "sslpassword", "sslrootcert"),
 )
 

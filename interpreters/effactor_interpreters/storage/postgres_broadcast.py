@@ -6,6 +6,7 @@ Invariants:
 
 * A text arrives whole or not at all. A long text is cut into pieces, which one transaction sends.
   Postgres delivers the notifications of a transaction together, and in order.
+* Any role can send pieces, so we keep only those that can be part of a text of `MAX_TEXT`.
 * We never send a text twice. We ping before we send, so a connection that has ended while it was
   idle costs the sender no error.
 * A text whose `send` has failed does not arrive after a later text. Its statement may still be on
@@ -25,6 +26,7 @@ Rejected:
 from __future__ import annotations
 
 import asyncio
+import math
 import re
 from contextlib import suppress
 from functools import partial
@@ -33,15 +35,18 @@ from typing import TYPE_CHECKING, Final, NamedTuple, final
 from uuid import uuid4
 
 from effactor._internal.arguments import import_optional
+from effactor_interpreters.storage.broadcast import MAX_TEXT
 from effactor_interpreters.storage.errors import StoreFailed
 from effactor_interpreters.storage.loop_time import Countdown, LoopTimeout
 from effactor_interpreters.storage.postgres import (
+    READ_ONLY,
     STATEMENT_TIMEOUT,
     name_of,
     reason_of,
     settings_of,
     sqlstate_of,
 )
+from effactor_interpreters.storage.postgres_connector import Connector
 from effactor_interpreters.storage.postgres_pool import ConnectionPool
 
 if TYPE_CHECKING:
@@ -60,6 +65,7 @@ _RECONNECT_PAUSE: Final = 0.5
 # of pieces. That also keeps Postgres from merging equal notifications of one transaction:
 # https://www.postgresql.org/docs/current/sql-notify.html
 _PIECE_SIZE: Final = 7900
+_MAX_PIECES: Final = math.ceil(MAX_TEXT / _PIECE_SIZE)
 _PIECE: Final = re.compile(r"(?P<number>\d{1,9})/(?P<count>\d{1,9}) (?P<text>.*)", re.DOTALL)
 
 _NOTIFY: Final = "SELECT pg_notify($1, piece) FROM unnest($2::text[]) AS piece"
@@ -101,8 +107,11 @@ class NotifyBroadcast:
         self._channel = channel_of(settings.schema)
         self._owner = owner
         # Behind a pooler, a prepared statement could fail before we can give the right advice.
-        connect = partial(asyncpg.connect, settings.url, timeout=None, statement_cache_size=0)
-        self._pool = ConnectionPool(connect, 2)  # the second is only for `_refuse_pooler`
+        connect = partial(asyncpg.connect, statement_cache_size=0)
+        self._connector = Connector(connect, settings.url, settings.connect_timeout)
+        self._connect_limit = self._connector.time_limit(STATEMENT_TIMEOUT)
+        # The second connection is only for `_refuse_pooler`.
+        self._pool = ConnectionPool(partial(self._connector.connect, STATEMENT_TIMEOUT), 2)
         self._lock = asyncio.Lock()  # held while we use or replace the connection
         self._connection: AsyncpgConnection | None = None
         self._session: _Session | None = None  # the latest session in which we have listened
@@ -155,10 +164,17 @@ class NotifyBroadcast:
             return
         self._notifications += 1
         self._report_gap()  # a notification can come before the answer to our LISTEN
-        if piece["number"] == "1":
+        number = int(piece["number"])
+        count = int(piece["count"])
+        if number == 1:
             self._pieces.clear()
+        is_next = number == len(self._pieces) + 1
+        # Text that is not ASCII could take four times the memory.
+        if not (is_next and number <= count <= _MAX_PIECES and payload.isascii()):
+            self._pieces.clear()
+            return
         self._pieces.append(piece["text"])
-        if len(self._pieces) == int(piece["count"]):
+        if number == count:
             text = "".join(self._pieces)
             self._pieces.clear()
             self._owner.on_text(text)
@@ -216,14 +232,16 @@ class NotifyBroadcast:
                 "notifications; give broker= the URL of Postgres itself (store= can stay as it is)"
             )
         except Exception as error:
-            reason = reason_of(error)
+            reason = reason_of(error, self._connect_limit)
+            if sqlstate_of(error) == READ_ONLY:
+                self._connector.restore_order()
         # Raise outside of `except` so that asyncpg's error is not chained: its frames hold the
         # password.
         raise StoreFailed(self._path, reason)
 
     async def _open(self) -> AsyncpgConnection:
         try:
-            connection = await self._pool.acquire(STATEMENT_TIMEOUT)
+            connection = await self._pool.acquire(self._connect_limit)
             self._connection = connection
             connection.add_termination_listener(lambda _: self._has_ended.set())
             with self._answer_within(STATEMENT_TIMEOUT):
@@ -266,7 +284,7 @@ class NotifyBroadcast:
             has_arrived.set()
 
         await connection.add_listener(channel, on_notification)
-        sender = await self._pool.acquire(STATEMENT_TIMEOUT)
+        sender = await self._pool.acquire(self._connect_limit)
         try:
             await sender.execute(f"NOTIFY {channel}")
         finally:

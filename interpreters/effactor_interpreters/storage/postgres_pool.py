@@ -147,7 +147,7 @@ class ConnectionPool:
         """Create a pool of up to *size* connections.
 
         Args:
-            connect: `asyncpg.connect`, with the URL and options already bound.
+            connect: Opens a connection.
             size: The largest number of open connections.
             is_reserved: Whether to keep idle connections for ever, because a full server might
                 refuse to reopen them.

@@ -19,7 +19,7 @@ _POSTGRES: Final = re.compile(r"postgres(?:ql)?(?:\+\w+)?://")
 # URL options that only other drivers understand. We drop them, because asyncpg would pass them to
 # the server, which rejects them.
 _OPTIONS_OF_OTHER_DRIVERS: Final = re.compile(
-    r"connect_timeout|keepalives\w*|tcp_user_timeout|prepared_statement_cache_size|async_fallback"
+    r"keepalives\w*|tcp_user_timeout|prepared_statement_cache_size|async_fallback"
 )
 
 

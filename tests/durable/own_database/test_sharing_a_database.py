@@ -57,7 +57,7 @@ async def done(result: Any) -> Any:
         ("postgresql+psycopg2://ada:a%40b@db/shop", "postgresql://ada:a%40b@db/shop"),
         (make_url("postgresql+asyncpg://ada:a%40b@db/shop"), "postgresql://ada:a%40b@db/shop"),
         ("postgresql+asyncpg://db/shop?ssl=require", "postgresql://db/shop?sslmode=require"),
-        ("postgresql://db/a?connect_timeout=5&schema=b", "postgresql://db/a?schema=b"),
+        ("postgresql://db/a?keepalives=1&schema=b", "postgresql://db/a?schema=b"),
         (
             "postgresql+asyncpg://db/a?prepared_statement_cache_size=0",
             "postgresql://db/a?prepared_statements=off",

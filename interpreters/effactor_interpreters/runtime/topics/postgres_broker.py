@@ -28,10 +28,12 @@ from typing_extensions import override
 from effactor._internal.arguments import import_optional
 from effactor.topics._broker import BrokerBackend
 from effactor.topics._codecs import Encoded
+from effactor.topics._errors import Unencodable
 from effactor.topics._metadata import NO_METADATA
 from effactor_interpreters.fibers.context_variables import context_with
 from effactor_interpreters.runtime.lifecycle.shutdown import shutdown_of
 from effactor_interpreters.runtime.topics.subscriptions import Subscriptions
+from effactor_interpreters.storage.broadcast import MAX_TEXT
 from effactor_interpreters.storage.errors import StoreFailed
 from effactor_interpreters.storage.postgres import name_of
 from effactor_interpreters.storage.records import record_from
@@ -46,6 +48,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.system import System
 
 _FULL_TEXT: Final = 100_000  # we add no further message to a text of this many characters
+_MAX_LINE: Final = MAX_TEXT - (1 << 20)  # leaves room for the earlier messages of its text
 _FLUSH_TIMEOUT: Final = 2.0  # how many seconds the shutdown waits for unsent messages
 
 
@@ -179,9 +182,16 @@ class PostgresBackend(BrokerBackend):
             data=encoded.data.decode(errors="surrogateescape"),
             trace_headers=system.carrier.headers(),
         )
+        text = json.dumps(line)
+        if len(text) > _MAX_LINE:
+            raise Unencodable(
+                message,
+                f"it takes {len(text):,} bytes, and a broker on Postgres carries at most "
+                f"{_MAX_LINE >> 20} MiB; store the data, and publish its id",
+            )
         sent: asyncio.Future[None] = system.loop.create_future()
         variables = system.carrier.capture()
-        self._unsent.append(_Publication(line.id, json.dumps(line), sender, variables, sent))
+        self._unsent.append(_Publication(line.id, text, sender, variables, sent))
         self._broadcast.keep_listening()
         if self._sending is None:
             self._sending = self.spawn(self._send_all())

@@ -69,6 +69,7 @@ from effactor_interpreters.simulation.servers.sql_text import (
     short_sql,
 )
 from effactor_interpreters.simulation.world.commits import may_commit
+from effactor_interpreters.storage.postgres_connector import APPLICATION_NAME
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Sequence
@@ -122,7 +123,7 @@ def connect_to_postgres(
         ssl=False,
         timeout=REPLY_TIMEOUT,
         command_timeout=REPLY_TIMEOUT,
-        server_settings=settings,
+        server_settings={"application_name": APPLICATION_NAME, **(settings or {})},
     )
     return connecting
 

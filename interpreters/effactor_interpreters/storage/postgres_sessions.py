@@ -1,0 +1,122 @@
+"""Finds and terminates the sessions that keep or await locks although their client has left them.
+
+We put comments before our statements, by which `pg_stat_activity` shows two kinds of such sessions:
+
+* A *stalled* session belongs to a process that was paused in the middle of a statement. While
+  asyncpg prepares a statement, Postgres considers the session active, so its idle timeout does not
+  apply. Any process terminates it, for as long as that is the case:
+  https://github.com/MagicStack/asyncpg/issues/1276
+* An *abandoned* session waits for a lock, and does not notice that we have closed its connection
+  after a timeout or a cancellation. Each retry would use up another session, so we terminate it
+  before we replace its connection. Its pid would not identify it, because a pooler makes that up.
+
+Rejected:
+
+* `lock_timeout` alone. A cancelled caller leaves long before it ends, and behind a pooler a lone
+  statement could not have it without a transaction.
+* `client_connection_check_interval`. It is a setting of the session, which a pooler does not keep.
+* A cancel request. It also ends a commit's wait for a synchronous standby, so a retry could confirm
+  a change that the next failover loses. And it can crash PgBouncer 1.18:
+  https://github.com/pgbouncer/pgbouncer/pull/846
+"""
+
+from __future__ import annotations
+
+import time
+from typing import TYPE_CHECKING, Final, NamedTuple, final
+from uuid import uuid4
+
+from effactor_interpreters.storage.transactions import execute
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from effactor_interpreters.storage.postgres_pool import AsyncpgConnection
+    from effactor_interpreters.storage.transactions import Transaction
+
+# For how many seconds we look for an abandoned session. Its statement may still have been on the
+# way when we first looked.
+_REMEMBERED_FOR: Final = 60.0
+
+# These statements also run before a migration, perhaps with the rights of an administrator, so they
+# leave no name to `search_path`.
+_READ_CLOCK: Final = "SELECT pg_catalog.date_part('epoch', pg_catalog.clock_timestamp())"
+_READ_CLOCK_AND_TERMINATE: Final = rf"""
+    {_READ_CLOCK}, pg_catalog.count(pg_catalog.pg_terminate_backend(pid))
+    FROM pg_catalog.pg_stat_activity
+    WHERE usename OPERATOR(pg_catalog.=) current_user
+        AND datname OPERATOR(pg_catalog.=) pg_catalog.current_database()
+        AND state OPERATOR(pg_catalog.=) 'active'
+        AND (
+            wait_event OPERATOR(pg_catalog.=) ANY ('{{ClientRead,ClientWrite}}')
+            AND (pg_catalog.clock_timestamp() OPERATOR(pg_catalog.-) state_change)
+                OPERATOR(pg_catalog.>)
+                pg_catalog.substring(query, '^/\* effactor (\d+ ms) \*/')::pg_catalog.interval
+            OR wait_event_type OPERATOR(pg_catalog.=) 'Lock'
+            AND pg_catalog.substring(query, '/\* connection (\S+) \*/')
+                OPERATOR(pg_catalog.=) ANY ($1::pg_catalog.text[])
+        )
+"""
+
+
+class ServerCheck(NamedTuple):
+    """The server's Unix time, and how many sessions we have just told it to terminate."""
+
+    server_time: float
+    terminated: int
+
+
+def stall_mark(idle_timeout: float) -> str:
+    """Return the comment that lets any process terminate a statement that stalls for this long."""
+    return f"/* effactor {idle_timeout * 1000:.0f} ms */"
+
+
+def connection_mark(connection_id: str) -> str:
+    """Return the comment by which we find a statement after we have abandoned its connection."""
+    return f"/* connection {connection_id} */"
+
+
+def terminate_sessions(abandoned: Sequence[str]) -> Transaction[ServerCheck]:
+    """Terminate the stalled sessions, and those of the *abandoned* connections that await locks."""
+    [[server_time, terminated]] = yield from execute(_READ_CLOCK_AND_TERMINATE, abandoned)
+    return ServerCheck(server_time, terminated)
+
+
+def read_clock() -> Transaction[ServerCheck]:
+    """Read only the server's time, for a role that may not terminate sessions."""
+    [[server_time]] = yield from execute(_READ_CLOCK)
+    return ServerCheck(server_time, 0)
+
+
+@final
+class AbandonedConnections:
+    """The connections that one `PostgresDatabase` has aborted. Several threads may use this."""
+
+    def __init__(self) -> None:
+        self._prefix = uuid4().hex[:8]
+        self._aborted_at: dict[str, float] = {}  # monotonic times, by the id of the connection
+        self._unchecked: set[str] = set()
+
+    @property
+    def needs_check(self) -> bool:
+        """Whether we have aborted a connection since we last looked for their sessions."""
+        return bool(self._unchecked)
+
+    def id_of(self, connection: AsyncpgConnection) -> str:
+        """Return an id for an open connection, which the connections of other processes lack."""
+        return f"{self._prefix}-{connection.get_server_pid()}"
+
+    def add(self, connection_id: str) -> None:
+        self._aborted_at[connection_id] = time.monotonic()
+        self._unchecked.add(connection_id)
+
+    def ids(self) -> list[str]:
+        return list(self._aborted_at)
+
+    def on_checked(self, ids: Sequence[str]) -> None:
+        """Record that no session of these connections waits now, and forget the old ones."""
+        self._unchecked.difference_update(ids)
+        oldest = time.monotonic() - _REMEMBERED_FOR
+        for connection_id in ids:
+            if self._aborted_at.get(connection_id, oldest) < oldest:
+                self._aborted_at.pop(connection_id, None)

@@ -1,0 +1,182 @@
+"""A lock never makes us use more sessions than we have connections, as the server counts them."""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import asynccontextmanager, suppress
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final
+
+import pytest
+from lease_rows import store_of
+from overlaps import Tables, asyncpg, new_tables
+from persistent_counter import Counter
+from postgres_node import new_postgres, with_search_path
+from waiting import eventually, until
+
+from effactor import ActorSystem, virtual
+from effactor.errors import StoreFailed
+from effactor_interpreters.storage import postgres, postgres_hints
+from effactor_interpreters.storage.transactions import execute
+
+if TYPE_CHECKING:
+    from collections.abc import AsyncGenerator, Awaitable, Callable
+
+    from effactor_interpreters.storage.postgres import PostgresDatabase
+
+POOL_SIZE: Final = 2
+ADD_ROW: Final = partial(execute, "INSERT INTO effactor_rests (limit_name) VALUES ('door')")
+LOCK_ROW: Final = "SELECT 1 FROM effactor_rests FOR UPDATE"
+UPDATE: Final = partial(execute, "UPDATE effactor_rests SET limit_name = limit_name")
+CALLS: Final[dict[str, Callable[[PostgresDatabase], Awaitable[object]]]] = {
+    "read": lambda database: database.read(partial(execute, LOCK_ROW)),
+    "transaction": lambda database: database.write(UPDATE),
+    "one statement": lambda database: database.write(UPDATE, is_one_statement=True),
+    "unflushed": lambda database: database.write_unflushed(UPDATE),
+}
+SESSIONS: Final = """
+    FROM pg_stat_activity WHERE datname = current_database() AND application_name = 'effactor'
+"""
+
+
+@pytest.fixture(params=["postgres_url", "pgbouncer_url"])
+def url(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> str:
+    monkeypatch.setattr(postgres_hints, "_CHECK_TIMEOUT", 100)  # for a busy machine
+    plain: str = request.getfixturevalue(request.param)
+    return f"{plain}{'&' if '?' in plain else '?'}pool_size={POOL_SIZE}"
+
+
+class Operator:
+    """Holds a lock in one session, and watches the server in another."""
+
+    def __init__(self, watcher: Any) -> None:
+        self.most_sessions = 0
+        self.most_waiters = 0
+        self.all_waiters: set[int] = set()
+        self._watcher = watcher
+
+    async def waiters(self) -> set[int]:
+        rows = await self._watcher.fetch(f"SELECT pid, wait_event_type = 'Lock' {SESSIONS}")
+        pids = {pid for pid, is_waiting in rows if is_waiting}
+        self.most_sessions = max(self.most_sessions, len(rows))
+        self.most_waiters = max(self.most_waiters, len(pids))
+        self.all_waiters |= pids
+        return pids
+
+    async def until_seen(self, count: int) -> None:
+        """Watch closely, until *count* different sessions have waited."""
+
+        async def has_seen_enough() -> bool:
+            await self.waiters()
+            return len(self.all_waiters) >= count
+
+        await until(has_seen_enough, interval=0.002)
+
+
+@asynccontextmanager
+async def locked(url: str, statement: str) -> AsyncGenerator[Operator]:
+    holder = await asyncpg.connect(with_search_path(url))
+    watcher = await asyncpg.connect(url)
+    try:
+        await holder.execute(f"BEGIN; {statement}")
+        yield Operator(watcher)
+    finally:
+        await holder.close()
+        await watcher.close()
+
+
+@asynccontextmanager
+async def tables_with_a_row(url: str, *, listens: bool = True) -> AsyncGenerator[Tables]:
+    async with new_tables(url) as tables:
+        await tables.database.write(ADD_ROW)
+        if listens:
+            await listen(tables.database)
+        yield tables
+
+
+async def listen(database: Any) -> None:
+    database.hints.listen("news", lambda: None)
+    await until(lambda: vars(database.hints)["_next_check"])
+
+
+async def cancel_all(tasks: list[asyncio.Future[Any]]) -> None:
+    for task in tasks:
+        task.cancel()
+    await asyncio.gather(*tasks, return_exceptions=True)
+
+
+@pytest.mark.process
+@pytest.mark.parametrize("kind", CALLS)
+async def test_a_cancelled_statement_leaves_no_session_beside_that_of_its_successor(
+    url: str, postgres_url: str, kind: str
+) -> None:
+    async with tables_with_a_row(url) as tables, locked(postgres_url, LOCK_ROW) as operator:
+        call = partial(CALLS[kind], tables.database)
+        for wave in range(1, 4):
+            tasks = [asyncio.ensure_future(call()) for _ in range(2 * POOL_SIZE)]
+            await operator.until_seen(wave * POOL_SIZE)
+            await cancel_all(tasks)
+    assert operator.most_waiters == POOL_SIZE
+    assert operator.most_sessions <= POOL_SIZE + 1  # with the connection for notifications
+
+
+@pytest.mark.process
+async def test_an_actor_whose_row_stays_locked_does_not_fill_the_server(
+    url: str, postgres_url: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async with ActorSystem(store=url) as system:
+
+        async def keep_asking() -> None:
+            while True:
+                with suppress(StoreFailed):
+                    await system.ask(virtual(Counter, "a"), 1, timeout=None)
+
+        await system.ask(virtual(Counter, "a"), 1)
+        await listen(store_of(system).database)
+        async with locked(postgres_url, "SELECT 1 FROM effactor_actors FOR UPDATE") as operator:
+            with monkeypatch.context() as patch:
+                patch.setattr(postgres, "STATEMENT_TIMEOUT", 1)
+                asking = asyncio.ensure_future(keep_asking())
+                await operator.until_seen(2 * POOL_SIZE + 1)
+                await cancel_all([asking])
+        await system.shutdown("now")
+    assert operator.most_waiters <= POOL_SIZE
+
+
+@pytest.mark.process
+@pytest.mark.parametrize("lock", [LOCK_ROW, "LOCK effactor_rests"], ids=["row", "table"])
+async def test_without_a_listener_the_next_connection_ends_only_the_abandoned_session(
+    url: str, postgres_url: str, lock: str
+) -> None:
+    async with (
+        tables_with_a_row(url, listens=False) as tables,
+        new_tables(url) as other_process,
+    ):
+        async with locked(postgres_url, lock) as operator:
+            patient = [
+                asyncio.ensure_future(each.database.write(UPDATE, is_one_statement=True))
+                for each in (tables, other_process)
+            ]
+            await operator.until_seen(2)
+            patient_sessions = await operator.waiters()
+            impatient = asyncio.ensure_future(tables.database.write(UPDATE))
+            await operator.until_seen(3)
+            await cancel_all([impatient])
+            await tables.value("SELECT 1")
+            await eventually(operator.waiters, patient_sessions)
+        await asyncio.gather(*patient)
+
+
+@pytest.mark.process
+async def test_an_abandoned_commit_stays_invisible_until_the_standby_has_confirmed_it() -> None:
+    waiting = "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep'"
+    with new_postgres() as server:
+        async with new_tables(server.url) as tables:
+            server.sql("ALTER SYSTEM SET synchronous_standby_names = 'away'")
+            server.stop()
+            server.start()
+            adding = asyncio.ensure_future(tables.database.write(ADD_ROW, is_one_statement=True))
+            await eventually(partial(server.sql, waiting), ["1"])
+            await cancel_all([adding])
+            assert await tables.value("SELECT count(*) FROM effactor_rests") == 0
+            assert await tables.value(waiting) == 1
