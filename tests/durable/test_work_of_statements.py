@@ -412,6 +412,30 @@ async def test_no_frequent_statement_reads_rows_that_grow_with_the_store(
             assert await costly_statements(database, Values(), plans) == []
 
 
+# ---------------------------------------------------------------- a backlog of timers
+
+
+@on_sqlite_and_postgres("none")
+async def test_a_claim_does_not_compare_each_due_timer_of_an_actor_with_all_others(
+    new_store: Callable[[], str],
+) -> None:
+    count = 2_000
+    # The order of their names is the reverse of that of their times.
+    add_timers = f"""
+        {_NUMBERS} INSERT INTO effactor_channels
+        SELECT 'busy', 'timer ' || (20000 - i), 'mail', '', i, 1, 0 FROM numbers
+    """
+    async with ActorSystem() as system:
+        database = sql_engine_of("", Durable(system, new_store(), [])).database
+        meter = WorkMeter(database)
+        await meter.start()
+        await database.write(partial(execute, add_timers, 1, count))
+        claim = outbox.claim(LEASE, "mail", NOW, ["ada"], 5)
+        [claimed] = await database.write(partial(meter.measure, claim))
+    assert claimed.receiver == "timer 19999"
+    assert meter.statements[0].work < 20 * count
+
+
 # ---------------------------------------------------------------- a round behind a backlog
 
 ROUNDS: Final = 12
