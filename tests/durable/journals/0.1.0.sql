@@ -275,7 +275,7 @@ CREATE TABLE migrations (
     statement bigint,
     PRIMARY KEY (migration, statement)
 ) WITHOUT ROWID;
-INSERT INTO "migrations" VALUES(1,47);
+INSERT INTO "migrations" VALUES(1,48);
 CREATE TABLE outbox (
     sender text ,
     receiver text ,
@@ -477,6 +477,8 @@ CREATE INDEX outbox_set_aside ON outbox (at)
 CREATE INDEX channels_by_expiry
     ON channels (needs, expires, sender, receiver);
 CREATE INDEX channels_by_holder ON channels (holder);
+CREATE INDEX channels_of_timers
+    ON channels (sender, expires, receiver) WHERE receiver LIKE 'timer %';
 DELETE FROM "sqlite_sequence";
 INSERT INTO "sqlite_sequence" VALUES('tickets',3);
 COMMIT;
