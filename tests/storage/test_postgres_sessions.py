@@ -20,7 +20,7 @@ from effactor_interpreters.storage import postgres, postgres_hints
 from effactor_interpreters.storage.transactions import execute
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator, Awaitable, Callable
+    from collections.abc import AsyncGenerator, Awaitable, Callable, Sequence
 
     from effactor_interpreters.storage.postgres import PostgresDatabase
 
@@ -99,7 +99,7 @@ async def listen(database: Any) -> None:
     await until(lambda: vars(database.hints)["_next_check"])
 
 
-async def cancel_all(tasks: list[asyncio.Future[Any]]) -> None:
+async def cancel_all(tasks: Sequence[asyncio.Future[Any]]) -> None:
     for task in tasks:
         task.cancel()
     await asyncio.gather(*tasks, return_exceptions=True)
@@ -165,6 +165,21 @@ async def test_without_a_listener_the_next_connection_ends_only_the_abandoned_se
             await tables.value("SELECT 1")
             await eventually(operator.waiters, patient_sessions)
         await asyncio.gather(*patient)
+
+
+@pytest.mark.process
+async def test_a_statement_that_reaches_its_lock_only_after_its_cancellation_is_ended_too(
+    url: str, postgres_url: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(postgres, "_MAX_CHECKS_IN_A_ROW", 10_000)
+    late = partial(execute, "DO $$ BEGIN PERFORM pg_sleep(0.5); DELETE FROM effactor_rests; END $$")
+    running = f"SELECT count(*) {SESSIONS} AND state = 'active' AND query LIKE '%*/DO %'"
+    async with tables_with_a_row(url) as tables, locked(postgres_url, LOCK_ROW):
+        task = asyncio.ensure_future(tables.database.write(late, is_one_statement=True))
+        count = partial(tables.value, f"{running} AND pid <> pg_backend_pid()")
+        await eventually(count, 1)
+        await cancel_all([task])
+        assert await count() == 0
 
 
 @pytest.mark.process

@@ -41,29 +41,36 @@ _REMEMBERED_FOR: Final = 60.0
 # These statements also run before a migration, perhaps with the rights of an administrator, so they
 # leave no name to `search_path`.
 _READ_CLOCK: Final = "SELECT pg_catalog.date_part('epoch', pg_catalog.clock_timestamp())"
-_READ_CLOCK_AND_TERMINATE: Final = rf"""
-    {_READ_CLOCK}, pg_catalog.count(pg_catalog.pg_terminate_backend(pid))
+_IS_STALLED: Final = r"""
+    state OPERATOR(pg_catalog.=) 'active'
+    AND wait_event OPERATOR(pg_catalog.=) ANY ('{ClientRead,ClientWrite}')
+    AND (pg_catalog.clock_timestamp() OPERATOR(pg_catalog.-) state_change) OPERATOR(pg_catalog.>)
+        pg_catalog.substring(query, '^/\* effactor (\d+ ms) \*/')::pg_catalog.interval
+"""
+# Such a session will soon end by itself, or wait for a lock. An idle session may be a pooler's.
+_IS_ABANDONED: Final = r"""
+    pg_catalog.substring(query, '/\* connection (\S+) \*/')
+        OPERATOR(pg_catalog.=) ANY ($1::pg_catalog.text[])
+    AND state OPERATOR(pg_catalog.<>) 'idle'
+    AND (wait_event OPERATOR(pg_catalog.=) 'SyncRep') IS NOT TRUE
+"""
+_READ_CLOCK_AND_TERMINATE: Final = f"""
+    {_READ_CLOCK}, pg_catalog.count(*), pg_catalog.count(
+        CASE WHEN wait_event_type OPERATOR(pg_catalog.=) 'Lock' OR {_IS_STALLED}
+        THEN pg_catalog.pg_terminate_backend(pid) END
+    )
     FROM pg_catalog.pg_stat_activity
     WHERE usename OPERATOR(pg_catalog.=) current_user
         AND datname OPERATOR(pg_catalog.=) pg_catalog.current_database()
-        AND state OPERATOR(pg_catalog.=) 'active'
-        AND (
-            wait_event OPERATOR(pg_catalog.=) ANY ('{{ClientRead,ClientWrite}}')
-            AND (pg_catalog.clock_timestamp() OPERATOR(pg_catalog.-) state_change)
-                OPERATOR(pg_catalog.>)
-                pg_catalog.substring(query, '^/\* effactor (\d+ ms) \*/')::pg_catalog.interval
-            OR wait_event_type OPERATOR(pg_catalog.=) 'Lock'
-            AND pg_catalog.substring(query, '/\* connection (\S+) \*/')
-                OPERATOR(pg_catalog.=) ANY ($1::pg_catalog.text[])
-        )
+        AND ({_IS_STALLED} OR {_IS_ABANDONED})
 """
 
 
 class ServerCheck(NamedTuple):
-    """The server's Unix time, and how many sessions we have just told it to terminate."""
+    """The server's Unix time, and how many stalled or abandoned sessions have yet to end."""
 
     server_time: float
-    terminated: int
+    remaining: int
 
 
 def stall_mark(idle_timeout: float) -> str:
@@ -78,8 +85,8 @@ def connection_mark(connection_id: str) -> str:
 
 def terminate_sessions(abandoned: Sequence[str]) -> Transaction[ServerCheck]:
     """Terminate the stalled sessions, and those of the *abandoned* connections that await locks."""
-    [[server_time, terminated]] = yield from execute(_READ_CLOCK_AND_TERMINATE, abandoned)
-    return ServerCheck(server_time, terminated)
+    [[server_time, remaining, _]] = yield from execute(_READ_CLOCK_AND_TERMINATE, abandoned)
+    return ServerCheck(server_time, remaining)
 
 
 def read_clock() -> Transaction[ServerCheck]:
