@@ -143,6 +143,7 @@ def reject_pending(periods: int, outcome: str) -> Program[Any, Any]:
 
 def ask_with_own_id(name: str, periods: int) -> Program[Any, Any]:
     """Return an ask that is repeated once, because its first reply is rejected."""
+    is_first = True
 
     def check(_reply: int) -> Program[Any, Any]:
         nonlocal is_first
@@ -150,7 +151,6 @@ def ask_with_own_id(name: str, periods: int) -> Program[Any, Any]:
         is_first = False
         return fail("pending") if was_first else nap(0)
 
-    is_first = True
     ask = free_ask(virtual(Account, name), name, options=SendOptions(id=f"charge {name}"))
     return with_pauses(ask.bind(check), periods)
 

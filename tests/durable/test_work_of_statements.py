@@ -593,7 +593,7 @@ async def work_of_watching(system: ActorSystem, durable: Durable) -> dict[str, i
     meter = WorkMeter(database)
     await meter.start()
     read = database.read
-    transport = httpx.ASGITransport(ui(durable, allow=lambda *_: "ada"))
+    transport = httpx.ASGITransport(ui(durable, allow=lambda _request, _action: "ada"))
 
     async def measured_read(make: Callable[[], Transaction[Any]]) -> Any:
         if IS_MEASURED.get():  # the worker's own polls are not

@@ -288,7 +288,8 @@ def test_the_command_knows_the_database_and_the_workflows(project: Project) -> N
     assert "manage.py effactor runs resume order-7" in project.effactor("runs", "resume", "--help")
 
     records = "from effactor.django.models import *; print(TransactionRecord.objects.count())"
-    assert project.effactor("runs", "prune", "--older-than=0") == "deleted runs: 1\n"
+    pruned = project.effactor("runs", "prune", "--older-than=0")
+    assert pruned == "deleted runs: 1\ndeleted records of transactions: 2\n"
     assert project.shell(records) == "1"  # of the run that waits
 
     page = project.start("django", "effactor", "ui", "--port=0", stdout=subprocess.PIPE)

@@ -81,6 +81,8 @@ async def read(database: Database, started_by: float) -> AsyncIterator[Repeating
         for run in runs:
             step_began = run.repeatable_since()
             if step_began is not None:
-                began = run.journal_began if is_time(run.journal_began) else run.started
+                began = run.journal_began
+                if began is None or not is_time(began):
+                    began = run.started
                 yield RepeatingRun(run.id, began, step_began, is_stuck=run.state != "running")
         after = (runs[-1].started, runs[-1].id)
