@@ -212,7 +212,8 @@ def test_the_global_provider_is_the_default_also_if_it_is_set_later() -> None:
                 reader = export.InMemoryMetricReader()
                 metrics.set_meter_provider(provider := MeterProvider([reader]))
                 trace_messages(other, meter_provider=provider)
-                [size] = reader.get_metrics_data().resource_metrics[0].scope_metrics[0].metrics
+                found = reader.get_metrics_data().resource_metrics[0].scope_metrics[0].metrics
+                [size] = [it for it in found if it.name == "effactor.mailbox.size"]
                 names = [it.attributes["effactor.system"] for it in size.data.data_points]
                 print(size.unit, *names)
 
