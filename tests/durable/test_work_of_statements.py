@@ -424,7 +424,7 @@ async def test_a_claim_does_not_compare_each_due_timer_of_an_actor_with_all_othe
     add_timers = f"""
         {_NUMBERS} INSERT INTO effactor_channels
         SELECT 'busy', 'timer ' || (20000 - i), 'mail', '', i, 1, 0 FROM numbers
-    """
+    """  # noqa: S608 - of constants
     async with ActorSystem() as system:
         database = sql_engine_of("", Durable(system, new_store(), [])).database
         meter = WorkMeter(database)
