@@ -10,11 +10,10 @@
 # * `_events`: how the events of a task and its subtasks reach the task's subscribers
 # * `_models`: `LanguageModel`, `ModelAgent`, and the adapter for LangChain
 # * `_pydantic_ai`: `PydanticAgent`; which pydantic-ai errors are permanent, and so not retried
-# * `_pydantic_cut_off`: turns each kind of response that was cut off into `ModelFailed`
+# * `_pydantic_cut_off`: turns each kind of response that was cut off into an error
 # * `_pydantic_durability`: which model and tool calls are checkpoints, and under which names
 # * `_pydantic_tool_calls`: the idempotency key of a tool call, which survives an approval request
 # * `_pydantic_usage`: counts the tokens of each response once, even if a step is repeated
-# * `_begun_calls`: makes a durable run stuck if new code skips a tool call that had already begun
 # * `_pydantic_names`: the check that the installed pydantic-ai has what durable agents need
 # * `_errors`: `ModelFailed`
 

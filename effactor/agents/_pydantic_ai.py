@@ -16,9 +16,9 @@ from effactor._internal.quoting import quoted
 from effactor.actors._handler import handler
 from effactor.actors._task import Task, TaskResult
 from effactor.agents._agent import AgentActor
-from effactor.agents._begun_calls import BegunCalls
 from effactor.agents._events import CURRENT_SPAN, add_to_progress_log
 from effactor.agents._models import is_rejection
+from effactor.programs._begun_calls import BegunCalls
 from effactor.programs._step_keys import UnstoredWork, current_scope, unstored_work
 
 if TYPE_CHECKING:
@@ -140,6 +140,7 @@ class PydanticAgent(AgentActor[In, Out]):
 
         Raises:
             ModelFailed: If the last response was cut off by a limit of tokens or a content filter.
+            ModelAPIError: If pydantic-ai reports that the stream of a response has ended early.
             CancelledError: If the run was cancelled in pydantic-ai, such as by `ctx.cancel()`.
             ValueError: In a durable run, if concurrent runs differ only in their options.
             Exception: Any exception of pydantic-ai or of a tool.

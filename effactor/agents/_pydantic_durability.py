@@ -8,11 +8,13 @@ idempotency keys are derived from them.
   the instructions would cause a new response, which could repeat a tool call that took effect.
 * A tool call is identified by the tool's name and the arguments as the model sent them. Validation
   may add defaults that differ each time, and a deployment may move the tool to another toolset.
-* A mark is stored before each tool call, and a repeated step must reach it: see `_begun_calls.py`.
+* A mark is stored before each tool call, and a repeated step must reach it: see `BegunCalls`.
 * The result of an output function is not stored, because it may be of any type. The function's
   idempotency key is derived from its sequence number.
-* An incomplete response is not stored until another call begins. `retries` and `resume` therefore
-  ask the model again, perhaps with more tokens, instead of failing on the same response forever.
+* A response that a limit or a filter has cut off is not stored until another call begins. `retries`
+  and `resume` therefore ask the model again, perhaps with more tokens, instead of failing on the
+  same response forever.
+* A response whose stream has ended early is never stored: its request fails.
 * A run with a `timeout` stores its start time, so its deadline survives a crash. The start time is
   deleted if the run's exception ends an attempt, or `retries` and `resume` would have no time left.
 
@@ -36,6 +38,7 @@ from pydantic_ai import durable_exec
 from typing_extensions import override
 
 from effactor.agents._models import INCOMPLETE
+from effactor.agents._pydantic_cut_off import require_whole_stream
 from effactor.agents._pydantic_usage import SHARES_AS_JSON, book_of
 from effactor.programs._checkpoints import checkpoint
 from effactor.programs._exits import Succeeded
@@ -47,8 +50,8 @@ if TYPE_CHECKING:
     from pydantic_ai.capabilities import WrapRunHandler
     from pydantic_ai.models import Model
 
-    from effactor.agents._begun_calls import BegunCalls
     from effactor.agents._pydantic_usage import UsageBook
+    from effactor.programs._begun_calls import BegunCalls
     from effactor.programs._step_keys import KeyScope
 
 # A tool may run other agents. We store their token usage in the tool's result, under this key.
@@ -84,7 +87,7 @@ class DurableAgentRun:
         work = self.scope.work
         assert work.records is not None
         start = CheckpointId(work.id, self.scope.inner("start").path, self.scope.within, "start")
-        outcome = await work.records.load(start)
+        outcome = await self.begun_calls.reach(start)
         if outcome is None:
             outcome = await work.records.store(start, Succeeded(datetime.now(UTC)))
         self._start = start
@@ -135,7 +138,7 @@ class DurableAgentRun:
 
 
 class _ResponseCutOff(Exception):
-    """Raised inside a checkpoint when the model's response is incomplete.
+    """Raised inside a checkpoint when a limit or a filter has cut the model's response off.
 
     Its argument is the encoded response. Raising keeps the checkpoint from storing the response as
     a success, so a retry asks the model again.
@@ -150,6 +153,14 @@ def _response_in(result: object) -> dict[str, object]:
     fields = cast("dict[str, Any]", result)  # the result is encoded as a JSON object
     response: dict[str, object] = fields.get("response", fields)
     return response
+
+
+async def _request_whole_response(body: Callable[[], Awaitable[object]]) -> object:
+    """Send a request to the model, and raise if the stream of its response ends early."""
+    result = await body()
+    response = _response_in(result)
+    require_whole_stream(response["model_name"], response["state"], response["finish_reason"])
+    return result
 
 
 @final
@@ -218,8 +229,10 @@ class _CheckpointBackend(durable_exec.CallableOperationBackend[None]):
         if isinstance(operation_id, durable_exec.ToolsetCallToolId):
             await self._run.begun_calls.mark(name)
             body = partial(self._run.call_tool, body)
-        elif isinstance(operation_id, durable_exec.ModelRequestId) and operation_id.streaming:
-            body = partial(self._run.stream, body)
+        elif isinstance(operation_id, durable_exec.ModelRequestId):
+            body = partial(_request_whole_response, body)
+            if operation_id.streaming:
+                body = partial(self._run.stream, body)
         is_request = isinstance(operation_id, durable_exec.ModelRequestId)
         is_executed = False
 

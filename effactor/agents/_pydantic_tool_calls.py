@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from pydantic_ai.output import OutputContext
     from pydantic_ai.tools import ToolDefinition
 
-    from effactor.agents._begun_calls import BegunCalls
+    from effactor.programs._begun_calls import BegunCalls
     from effactor.programs._step_keys import KeyScope
 
 # The entry in a response's metadata that maps the ids of deferred tool calls to their idempotency

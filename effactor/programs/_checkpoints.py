@@ -1,6 +1,7 @@
 """`checkpoint`: a call inside a step whose outcome is stored, so that a repeated step skips it.
 
 `_step_keys.py` explains how a checkpoint is identified, and when an exception is stored.
+`_begun_calls.py` explains when a repeated step is stopped because its checkpoints differ.
 """
 
 from __future__ import annotations
@@ -14,6 +15,7 @@ from typing_extensions import ParamSpec
 from effactor._internal.arguments import check_callable, check_type
 from effactor._internal.quoting import quoted
 from effactor._internal.typevars import A
+from effactor.programs._begun_calls import BegunCalls
 from effactor.programs._exits import Died, Succeeded
 from effactor.programs._step_keys import PROGRAM_BODY, CheckpointId, current_scope
 from effactor.programs._structure import is_program
@@ -68,9 +70,13 @@ async def checkpoint(name: str, function: Callable[..., Any], /, *args: Any, **k
     The code between checkpoints runs again, and must make the same calls. A checkpoint is
     identified by its name, its arguments, and the number of equal checkpoints before it. So its
     function may change in a deployment, but with another name or other arguments it is another
-    call. Checkpoints may be nested, and may run concurrently. If the step has returned, and a
-    `retry` repeats it because the workflow has rejected its result, its checkpoints run again, with
-    the same keys.
+    call. If a repeated step therefore recognizes none of its stored checkpoints of one name, the
+    run is stuck before the new call. Where effactor cannot be sure of that, as in concurrent tasks,
+    it logs a warning before the call.
+
+    Checkpoints may be nested, and may run concurrently. If the step has returned, and a `retry`
+    repeats it because the workflow has rejected its result, its checkpoints run again, with the
+    same keys.
 
     Args:
         name: Names the call, also in `effactor runs show`.
@@ -108,8 +114,15 @@ async def checkpoint(name: str, function: Callable[..., Any], /, *args: Any, **k
     with outer.in_flight(scope, call):
         if work.records is None:
             return await call.make()
-        checkpoint_id = CheckpointId(work.id, scope.path, outer.within, name)
-        return await _call_once(call, checkpoint_id, scope, work.records)
+        begun_calls = BegunCalls(outer, work.records)
+        comes_first = begun_calls.comes_first(name)
+        checkpoint_id = CheckpointId(work.id, scope.path, outer.within, name, comes_first)
+        try:
+            return await _call_once(call, checkpoint_id, scope, work.records, begun_calls)
+        except BaseException:
+            # A call that has raised or was cancelled may succeed in the next attempt.
+            outer.allow_other_calls()
+            raise
 
 
 def _check_unambiguous(outer: KeyScope, identity: str, call: _CheckpointCall) -> None:
@@ -128,14 +141,20 @@ def _check_unambiguous(outer: KeyScope, identity: str, call: _CheckpointCall) ->
 
 
 async def _call_once(
-    call: _CheckpointCall, checkpoint_id: CheckpointId, scope: KeyScope, records: CheckpointRecords
+    call: _CheckpointCall,
+    checkpoint_id: CheckpointId,
+    scope: KeyScope,
+    records: CheckpointRecords,
+    begun_calls: BegunCalls,
 ) -> object:
     work = scope.work
-    outcome = await records.load(checkpoint_id)
+    outcome = await begun_calls.reach(checkpoint_id)
     if outcome is None:
         await work.store_caught_errors()
         await records.confirm()
+        begun_calls.check_new_call(checkpoint_id)
         scope.restart_progress()
+        scope.begin_execution()
         try:
             result = await call.make()
         except Exception as error:

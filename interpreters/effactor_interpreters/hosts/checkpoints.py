@@ -27,7 +27,7 @@ from effactor_interpreters.storage.values import Values
 
 if TYPE_CHECKING:
     from effactor.programs._exits import Exit
-    from effactor.programs._step_keys import CheckpointId, ProgressAttempt
+    from effactor.programs._step_keys import CheckpointId, ProgressAttempt, ScopeExecution
     from effactor_interpreters.hosts.calls import Answer, CallLink
     from effactor_interpreters.runtime.state.envelope import MessageEnvelope
     from effactor_interpreters.runtime.state.hosts import LinkPacket
@@ -163,6 +163,24 @@ class RefusedCheckpoints:
     async def unreached(self, work: str) -> list[CheckpointId]:
         """Return an empty list, because no checkpoints are stored."""
         return []
+
+    def stored_within(self, work: str, within: str) -> list[CheckpointId]:
+        """Return an empty list, because no checkpoints are stored."""
+        return []
+
+    def current_task(self) -> None:
+        """Return None, because the order of checkpoints matters only if they are stored."""
+
+    def waits_only_for_caller(self, task: object) -> bool:
+        """Return False, because the order of checkpoints matters only if they are stored."""
+        return False
+
+    def has_concurrent_tasks(self, execution: ScopeExecution) -> bool:
+        """Return True, because we cannot see the tasks of the step."""
+        return True
+
+    def warn(self, reason: str) -> None:
+        """Do nothing, because no checkpoint begins here."""
 
     def add_progress(self, value: object, attempt: ProgressAttempt) -> None:
         """Do nothing. Progress entries are sent through the envelope's `RemoteProgress` instead."""

@@ -26,6 +26,8 @@ _INSERT: Final = f"""
     INSERT INTO effactor_checkpoints AS stored ({COLUMNS})
     VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9) {FIRST_WRITE_WINS}
 """  # noqa: S608 - only constants are interpolated
+# The column `within` ends with this character if the checkpoint `comes_first`. No path contains it.
+_FIRST: Final = ">"
 _LONGEST_SHOWN: Final = 10_000  # The maximum length of a checkpoint body that we load for display.
 _READ_LATEST: Final = """
     SELECT step, at, name, CASE WHEN length(body) <= $3 THEN body END, count(*) OVER ()
@@ -34,9 +36,10 @@ _READ_LATEST: Final = """
 
 
 class CheckpointRow(NamedTuple):
-    """A stored checkpoint, without its run id. `CheckpointId` explains the first four fields.
+    """A stored checkpoint, without its run id. `CheckpointId` explains the other fields.
 
     Attributes:
+        within: The result of `within_column`.
         step: The position of its step.
         at: When it was stored, in seconds since 1970.
         number: Orders the checkpoints of one step or message that have the same timestamp.
@@ -59,6 +62,7 @@ class ListedCheckpoint(NamedTuple):
     path: str
     within: str
     name: str
+    comes_first: bool
 
 
 class ShownCheckpoint(NamedTuple):
@@ -77,10 +81,19 @@ class LatestCheckpoints(NamedTuple):
     total: int
 
 
+def within_column(within: str, *, comes_first: bool) -> str:
+    """Encode two fields of a `CheckpointId` for the column `within`."""
+    return within + _FIRST if comes_first else within
+
+
 def list_of_work(run: str, work: str) -> Transaction[list[ListedCheckpoint]]:
     """List the checkpoints of a step or message."""
     sql = "SELECT path, within, name FROM effactor_checkpoints WHERE run = $1 AND work = $2"
-    return [ListedCheckpoint(*row) for row in (yield from execute(sql, run, work))]
+    rows = yield from execute(sql, run, work)
+    return [
+        ListedCheckpoint(path, within.removesuffix(_FIRST), name, within.endswith(_FIRST))
+        for path, within, name in rows
+    ]
 
 
 def read_body(run: str, work: str, path: str) -> Transaction[str | None]:

@@ -28,9 +28,17 @@ from effactor._internal.quoting import quoted
 from effactor._internal.shown_errors import get_logger
 from effactor.programs._step_keys import CheckpointId, ProgressAttempt
 from effactor.topics._errors import Undecodable, Unencodable
+from effactor_interpreters.durable.performing.awaited_tasks import (
+    has_concurrent_tasks,
+    waits_only_for,
+)
 from effactor_interpreters.durable.records.step_errors import OutcomeUnstorable, StepStuck
 from effactor_interpreters.runtime.turns.current_task import running_loop
-from effactor_interpreters.storage.checkpoints import CheckpointRow, ListedCheckpoint
+from effactor_interpreters.storage.checkpoints import (
+    CheckpointRow,
+    ListedCheckpoint,
+    within_column,
+)
 from effactor_interpreters.storage.errors import StoreFailed
 from effactor_interpreters.storage.transactions import as_text
 
@@ -38,6 +46,7 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
     from effactor.programs._exits import Exit
+    from effactor.programs._step_keys import ScopeExecution
     from effactor_interpreters.durable.records.steps import DurableStep, JournalName
     from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.storage.values import Values
@@ -135,7 +144,9 @@ class StepCheckpoints:
         self._task = asyncio.current_task()
         self._has_refused = False
         # The stored checkpoints, by the key of their step or message, and then by path.
-        self._stored: dict[str, dict[str, ListedCheckpoint]] = {}
+        self._stored: dict[str, dict[str, CheckpointId]] = {}
+        # The same checkpoints, by their `work` and `within`, and then by path.
+        self._by_place: dict[tuple[str, str], dict[str, CheckpointId]] = {}
         # The paths of the checkpoints that this attempt has reached.
         self._reached: set[str] = set()
         # The paths of the checkpoints that had no stored outcome, so that their function had to
@@ -209,6 +220,7 @@ class StepCheckpoints:
         self._stop_if_ended()
         await self._list(checkpoint.work)
         self._reached.add(checkpoint.path)
+        self._system.world.observer.on_checkpoint_reached(self.step.key, checkpoint)
         if checkpoint.path in self._stored[checkpoint.work]:
             work = self.step.record_name(checkpoint.work)
             body = await self._retrying(partial(self._table.read, work, checkpoint.path))
@@ -221,7 +233,7 @@ class StepCheckpoints:
         """Store *outcome* unless the checkpoint already has one, and return the stored outcome."""
         if self._has_refused:
             self._refuse()
-        work, path, within, name = checkpoint
+        work, path, within, name, comes_first = checkpoint
         try:
             body = self.values.dumps_exit(outcome, max_bytes=_MAX_BYTES)
         except Unencodable as refusal:
@@ -231,15 +243,17 @@ class StepCheckpoints:
         now = self._system.world.now().timestamp()
         step = self.step.position
         stored_work = self.step.record_name(work)
-        row = CheckpointRow(stored_work, path, within, as_text(name), step, now, len(stored), body)
+        column = within_column(within, comes_first=comes_first)
+        row = CheckpointRow(stored_work, path, column, as_text(name), step, now, len(stored), body)
         body = await self._retrying(partial(self._table.write, row))
-        stored[path] = ListedCheckpoint(path, within, name)
+        self._remember(checkpoint)
         return self._decoded(checkpoint, body)
 
     async def delete(self, checkpoint: CheckpointId) -> None:
         work = self.step.record_name(checkpoint.work)
         await self._retrying(partial(self._table.delete, work, checkpoint.path))
         self._stored[checkpoint.work].pop(checkpoint.path, None)
+        self._by_place.get((checkpoint.work, checkpoint.within), {}).pop(checkpoint.path, None)
 
     async def confirm(self) -> None:
         """Raise `CancelledError` if the step has ended, or another process has taken it over."""
@@ -259,6 +273,27 @@ class StepCheckpoints:
             return []
         await self._list(work)
         return self._unreached(work)
+
+    def stored_within(self, work: str, within: str) -> list[CheckpointId]:
+        """Return the stored checkpoints that have this `work` and `within`. Call `load` first."""
+        return list(self._by_place.get((work, within), {}).values())
+
+    def current_task(self) -> object:
+        """Return the asyncio task or the actor whose code is running."""
+        return None if running_loop() is None else asyncio.current_task()
+
+    def waits_only_for_caller(self, task: object) -> bool:
+        """Return whether *task* is the running task, or is known to wait for nothing else."""
+        return waits_only_for(task, self.current_task())
+
+    def has_concurrent_tasks(self, execution: ScopeExecution) -> bool:
+        """Return whether the code of *execution* has unfinished tasks that it does not await."""
+        return has_concurrent_tasks(execution, self._task)
+
+    def warn(self, reason: str) -> None:
+        """Log a warning that the step may be repeating a call, with *reason*."""
+        text = "the step %s, `%s`, is repeated, and %s"
+        _LOG.warning(text, quoted(self.step.key), self.step.text, reason)
 
     def refuse_step(self, reason: str) -> NoReturn:
         """Abort the step without an outcome, which makes the run stuck with *reason*."""
@@ -285,13 +320,20 @@ class StepCheckpoints:
             )
             # Keep an existing entry: while we waited, another task of this step may have listed the
             # checkpoints and added new ones.
-            self._stored.setdefault(work, {each.path: each for each in listed})
+            if work not in self._stored:
+                self._stored[work] = {}
+                for each in listed:
+                    self._remember(CheckpointId(work, *each))
+
+    def _remember(self, stored: CheckpointId) -> None:
+        self._stored[stored.work][stored.path] = stored
+        self._by_place.setdefault((stored.work, stored.within), {})[stored.path] = stored
 
     def _unreached(self, work: str) -> list[CheckpointId]:
         # Report a nested checkpoint only if the function of its enclosing checkpoint has run.
         # Otherwise it had no chance to be reached.
         return [
-            CheckpointId(work, *checkpoint)
+            checkpoint
             for checkpoint in self._stored[work].values()
             if checkpoint.path not in self._reached
             if not checkpoint.within or checkpoint.within in self._called

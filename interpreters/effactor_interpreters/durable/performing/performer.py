@@ -21,7 +21,13 @@ from effactor.programs._errors import Failed, RunSuspended, UnhandledEffect
 from effactor.programs._exits import Died, Succeeded
 from effactor.programs._operation import Operation
 from effactor.programs._program import pure
-from effactor.programs._step_keys import KeyedWork, KeyScope, SeededId
+from effactor.programs._step_keys import (
+    KeyedWork,
+    KeyScope,
+    ScopeExecution,
+    SeededId,
+    current_scope,
+)
 from effactor.programs._structure import is_program
 from effactor.topics._errors import Undecodable, Unencodable
 from effactor_interpreters.durable.performing.checkpoints import StepCheckpoints
@@ -140,8 +146,9 @@ class Performer:
         work = KeyedWork(step.key, self._values.digest, checkpoints)
         work.seed = step.seed
         task = asyncio.current_task()
+        execution = ScopeExecution(needs_task=isinstance(step.operation, Call))
         try:
-            with KeyScope(work).entered(), using_values(trace):
+            with KeyScope(work, execution=execution).entered(), using_values(trace):
                 outcome = await self._run(step)
             if not isinstance(outcome, Succeeded):
                 # A durable run hides no crash of an actor: it has its own rules, and gets stuck.
@@ -164,6 +171,7 @@ class Performer:
             raise StepStuck(reason) from None
         finally:
             checkpoints.has_ended = True
+            execution.task = None  # breaks the cycle of the task, its context and its scope
             # The shutdown has timed out, and the step's thread may still be running. Wait for the
             # thread, so that the engine keeps the run until then.
             if self._system.is_closed and self._system.out_of_time:
@@ -273,7 +281,13 @@ class Performer:
         for kind, function in self._handlers.items():
             if isinstance(effect, kind):
                 answer = function(effect)
-                return answer if is_program(answer) else free_call(_identity, answer)
+                if is_program(answer):
+                    return answer
+                # This call is the whole step, like the `free_call` of a workflow.
+                scope = current_scope.get()
+                if scope is not None and scope.execution is not None:
+                    scope.execution.needs_task = True
+                return free_call(_identity, answer)
         raise UnhandledEffect(effect)
 
 

@@ -95,7 +95,7 @@ async def _attempt(envelope: MessageEnvelope, message: object) -> Any:
 
     If a middleware retries the handler, the checkpoints that earlier attempts finished are skipped.
     """
-    async with new_attempt():
+    async with new_attempt(has_same_input=message is envelope.message):
         return await _call_handler(envelope, message)
 
 

@@ -312,6 +312,8 @@ def _receive_with_key(envelope: MessageEnvelope, cell: Cell, scope: KeyScope) ->
     """Handle a message that has an idempotency key, and so may have checkpoints."""
     if envelope.checkpoints is not None and isinstance(envelope.key, SubtaskId):
         yield from check_order(envelope.key, envelope.checkpoints).__await__()
+    if envelope.checkpoints is not None:
+        scope.begin_execution()
     try:
         # Avoid `with scope.entered()`, which would make an ask inside `retry` 10 % slower.
         outer = scope.enter()

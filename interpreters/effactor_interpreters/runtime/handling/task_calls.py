@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any, Final, final
 
 from effactor._internal.shown_errors import get_logger
 from effactor.programs._exits import Interrupted
+from effactor.programs._step_keys import get_current_scope
 from effactor_interpreters.fibers.attempts import keep_key
 from effactor_interpreters.fibers.outcomes import OperationFailed
 from effactor_interpreters.fibers.timer_labels import TimeoutLabel
@@ -114,6 +115,9 @@ def await_in_task(
         work = awaitable if iscoroutine(awaitable) else as_coroutine(awaitable)
         system = fiber.owner.system
         task = call_within(system, system.loop.create_task, work)
+    scope = get_current_scope()
+    if scope is not None and scope.execution is not None:
+        scope.execution.on_call_started(task)
     waiting = TaskCall(fiber, operation, task, call)
     task.add_done_callback(waiting.ended)
     return fiber.wait(waiting)

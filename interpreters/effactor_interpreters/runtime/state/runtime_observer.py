@@ -17,6 +17,7 @@ if TYPE_CHECKING:
     import asyncio
 
     from effactor.actors._errors import ActorStopped, HandlerFailed
+    from effactor.programs._step_keys import CheckpointId
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.replicas import KillableReplica, ReplicaState
     from effactor_interpreters.runtime.state.system import System
@@ -62,6 +63,9 @@ class RuntimeObserver:
 
     def on_signal_awaited(self, run: str, name: str) -> None:
         """A durable run begins to wait for a signal."""
+
+    def on_checkpoint_reached(self, step_key: str, checkpoint: CheckpointId) -> None:
+        """A durable step has come to a checkpoint, whose outcome may already be stored."""
 
     def on_out_of_fuel(self, path: str) -> None:
         """The program at *path* has run for long without waiting, which may be a livelock."""

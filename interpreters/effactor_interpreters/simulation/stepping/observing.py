@@ -21,6 +21,7 @@ if TYPE_CHECKING:
     import asyncio
 
     from effactor.actors._errors import ActorStopped, HandlerFailed
+    from effactor.programs._step_keys import CheckpointId
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.replicas import KillableReplica, ReplicaState
     from effactor_interpreters.runtime.state.system import System
@@ -91,6 +92,13 @@ class SimulationObserver(RuntimeObserver):
     def on_signal_awaited(self, run: str, name: str) -> None:
         """Remember the signal of a durable run, for the report of a deadlock."""
         self._record.awaited_signals.setdefault(run, []).append(name)
+
+    @override
+    def on_checkpoint_reached(self, step_key: str, checkpoint: CheckpointId) -> None:
+        """Remember the checkpoint if a crash sweep watches its step."""
+        reached = self._record.reached_checkpoints.get(step_key)
+        if reached is not None:
+            reached.append(checkpoint)
 
     @override
     def on_hook_failed(self, cell: Cell, hook: str, error: BaseException) -> None:

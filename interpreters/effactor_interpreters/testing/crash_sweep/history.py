@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterator, Mapping
 
     from effactor.programs._exits import Exit
+    from effactor.programs._step_keys import CheckpointId
     from effactor_interpreters.durable.machine.environment import Environment
     from effactor_interpreters.durable.machine.held_exceptions import RunRaised
     from effactor_interpreters.durable.machine.state_machine import Machine
@@ -56,6 +57,29 @@ class RepeatedStep(NamedTuple):
     text: str
     operation: object
     has_same_key: bool
+
+
+class StepCalls(NamedTuple):
+    """The checkpoints that a step has come to, in each of its attempts."""
+
+    run: str
+    text: str
+    attempts: list[list[CheckpointId]]
+
+    def changed_checkpoints(self) -> list[str]:
+        """Return the names of the last attempt's new checkpoints that replace earlier ones."""
+        *earlier_attempts, last_attempt = self.attempts
+        earlier = [each for attempt in earlier_attempts for each in attempt]
+        earlier_paths = {each.path for each in earlier}
+        last_paths = {each.path for each in last_attempt}
+        places_of_skipped = {
+            each.within
+            for each in earlier
+            # A checkpoint that is its own `work` only checks the order of subtasks.
+            if each.path not in last_paths and each.work != each.path
+        }
+        new = [each for each in last_attempt if each.path not in earlier_paths]
+        return sorted({each.name for each in new if each.within in places_of_skipped})
 
 
 class RetriedAnswer(NamedTuple):
@@ -122,6 +146,7 @@ class TrialHistory:
         # Each run's steps that had started, but had no stored result, at the latest crash.
         self._unanswered: dict[str, list[DurableStep]] = {}
         self._repeated: list[RepeatedStep] = []
+        self._calls: dict[str, StepCalls] = {}  # by the key of the step
         self._world: SweptWorld | None = None
         self._environment: Environment | None = None
 
@@ -186,6 +211,9 @@ class TrialHistory:
             return  # the engine's own steps are safe to repeat, and are never sent to a worker
         self.steps.append(step)
         self._started[run].append(step)
+        reached: list[CheckpointId] = []
+        self._world.record.reached_checkpoints[step.key] = reached
+        self._calls.setdefault(step.key, StepCalls(run, step.text, [])).attempts.append(reached)
         if self.lost is not None and self._retried is None and _is_attempt_of(self.lost, step):
             self._retried = step
         # Match repeated steps by their description instead of their key, because the report must
@@ -313,6 +341,13 @@ class TrialHistory:
             yield f"{what} ran twice, the second time with {key} step_key()"
         if len(self._repeated) > _SHOWN_REPETITIONS:
             yield f"more steps that ran twice: {len(self._repeated) - _SHOWN_REPETITIONS}"
+        changed = [calls for calls in self._calls.values() if calls.changed_checkpoints()]
+        for calls in changed[:_SHOWN_REPETITIONS]:
+            yield (
+                f"the keys of the checkpoints {quoted(calls.changed_checkpoints())} differed when "
+                f"the step `{calls.text}`{run_suffix(calls.run)} was repeated; give them the same "
+                "names and arguments in each attempt"
+            )
 
     def has_steps_after_cancel(self) -> bool:
         """Return whether a run started any step after it was cancelled, such as a refund."""
