@@ -85,6 +85,16 @@ async def test_each_copy_begins_anew_after_a_deletion(
     assert await second.persistent_ids(Diary) == ["ada", "bob"]
 
 
+@simulated
+async def test_a_copy_that_has_only_loaded_the_state_at_its_start_does_not_keep_it() -> None:
+    async with replicas() as (first, second):
+        deleting = await first.spawn(Diary, "one")
+        await deleting.ask("old")
+        idle = await second.spawn(Diary, "one")
+        await deleting.ask(delete)
+        assert await idle.ask(read) == []
+
+
 @on_each_store
 async def test_a_deletion_does_not_erase_the_write_that_waits_on_another_replica(
     first: ActorSystem, second: ActorSystem
