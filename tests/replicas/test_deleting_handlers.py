@@ -58,12 +58,6 @@ def delete(diary: Diary) -> list[str]:
     return diary.lines
 
 
-async def prune(system: ActorSystem) -> None:
-    """Prune the store as if all of its replies were old."""
-    while await store_of(system).prune(math.inf):
-        pass
-
-
 # ---------------------------------------------------------------- the state
 
 
@@ -282,7 +276,7 @@ async def test_tells_keep_their_order_across_deletions_and_the_row_goes_after_th
     await slow.end()
     await until_delivered(first)
     assert await first.ask(BOB, read) == ["slow", "a before", "a after", "b before", "b after"]
-    await prune(first)
+    await store_of(first).prune(math.inf)
     assert await query(first, ROWS) == []
     assert await query(first, "SELECT 1 FROM effactor_replies") == []
     assert await first.ask(ADA, "new") == ["new"]
@@ -303,7 +297,7 @@ async def test_a_message_that_was_set_aside_outlasts_a_deletion_and_keeps_its_se
         )
         await system.ask(ADA, delete)
         await system.ask(BOB, delete)
-        await prune(system)
+        await store_of(system).prune(math.inf)
         assert await query(system, "SELECT name FROM effactor_actors") == [("diary/ada",)]
 
 
