@@ -188,6 +188,7 @@ async def test_prune_warns_of_a_step_that_is_older_than_the_age(
         "UPDATE effactor_runs SET state = NULL",
         "UPDATE effactor_runs SET format = 999",
         "DELETE FROM effactor_events",
+        "UPDATE effactor_events SET is_settled = false WHERE n > 0",
     ],
 )
 @simulated
