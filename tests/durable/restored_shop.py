@@ -43,7 +43,7 @@ from effactor_interpreters.storage.sqlite import SqliteDatabase
 from effactor_interpreters.storage.transactions import execute
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator
+    from collections.abc import AsyncGenerator, Awaitable, Callable
     from contextlib import AbstractAsyncContextManager
     from random import Random
 
@@ -215,6 +215,8 @@ class SimulatedBackups:
         async with ActorSystem() as system:
             with closing(sqlite3.connect(":memory:")) as copy:
                 copy.deserialize(backup)
+                # A simulated lease never expires, but ends with its process, which is long gone.
+                copy.executescript("UPDATE actors SET expires = 0")
                 copy.backup(self._connection(system))
 
     def transaction(self) -> AbstractAsyncContextManager[object]:
@@ -318,8 +320,11 @@ class Shop:
         return Bill(f"{origin} {self._bills}", tuple(route), delay)
 
     async def _act(self, system: ActorSystem, durable: Durable) -> None:
-        actions = [self._start, self._signal, self._signal, self._litter, self._ask]
-        action = self._random.choice([*actions, self._reuse_run_id, self._reuse_message_id])
+        actions: list[Callable[[ActorSystem, Durable], Awaitable[Bill | None]]] = [
+            *(self._start, self._signal, self._signal, self._litter, self._ask),
+            *(self._reuse_run_id, self._reuse_message_id),
+        ]
+        action = self._random.choice(actions)
         accepted = await action(system, durable)
         if accepted is not None:
             self._owed += accepted.invoices()

@@ -77,7 +77,7 @@ def pay_either() -> Do[None]:
 
 
 @program
-def pay_urgent_first() -> Do[None]:
+def pay_urgent_first() -> Do[None, Timeout]:
     yield from free_sleep(1)
     try:
         invoice = yield from free_wait_for_signal("urgent", str).timeout(1)
