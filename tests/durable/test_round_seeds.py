@@ -7,8 +7,14 @@ from typing import TYPE_CHECKING
 import pytest
 from releases.direct_tables import DirectTables, direct_tables
 
+from effactor_interpreters.durable.performing import traces
 from effactor_interpreters.durable.records.events import JournalEvent
-from effactor_interpreters.durable.records.signal_seeds import SignalSeed, seed_in, with_seed
+from effactor_interpreters.durable.records.signal_seeds import (
+    SignalSeed,
+    headers_in,
+    seed_in,
+    with_seed,
+)
 from effactor_interpreters.durable.sql import inbox
 from effactor_interpreters.durable.sql.inbox import InboxItem
 from effactor_interpreters.durable.sql.round_seeds import PreviousRound, take_seed
@@ -99,3 +105,8 @@ def test_a_signal_with_a_damaged_seed_gets_the_spare_seed(tables: DirectTables, 
     fill_inbox(tables, [events("a1")[0]._replace(detail=link)])
     assert tables.write(take_seed("r", PreviousRound(), "spare")).seed == "spare"
     assert [seed_in(each) for each in links(tables)] == [SignalSeed("spare", 1)]
+
+
+def test_the_seed_of_a_signal_is_not_passed_on_with_the_link_to_its_span() -> None:
+    [signal] = events("a1")
+    assert traces._link_to(headers_in(signal.detail)) == '{"trace":"t"}'
