@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 from durable.restored_shop import SimulatedBackups
-from lives import engine_of, outsider, process, simulated
+from lives import as_main, engine_of, outsider, process, simulated
 
 from effactor import (
     Actor,
@@ -25,6 +25,7 @@ from effactor import (
     free_uuid,
     free_wait_for_signal,
     program,
+    pure,
     race,
     virtual,
 )
@@ -209,7 +210,7 @@ async def note_uuid(invoice: str, uuid: str) -> None:
 
 
 class Billing(Stateless, persistent="billing"):
-    """Sends an invoice on in each way, twice. A tick's invoice is named for its hour."""
+    """Sends an invoice on in each way, three times. A tick's invoice is named for its hour."""
 
     @program
     def on_receive(self, message: str) -> Do[None, Any]:
@@ -221,7 +222,7 @@ class Billing(Stateless, persistent="billing"):
         if message.startswith("later "):
             self.context.schedule_once(HOUR, message.removeprefix("later "))
             return
-        for copy in "12":
+        for copy in "123":
             yield from free_tell(virtual(Cashier, "one"), f"{message}: first cashier {copy}")
             yield from free_tell(virtual(Cashier, "two"), f"{message}: second cashier {copy}")
             yield from free_start(pay_with_uuid(f"{message}: run {copy}"))
@@ -255,7 +256,7 @@ async def test_all_that_a_chain_of_stored_timers_sends_keeps_its_keys() -> None:
     async with shop():
         await asyncio.sleep(3 * HOUR)
     assert repeated() == KEYS.keys()
-    assert len(KEYS) == 16
+    assert len(KEYS) == 24
 
 
 @simulated
@@ -292,7 +293,7 @@ async def test_what_an_actor_sends_for_a_step_keeps_its_keys(message_id: str | N
         await durable.start(ask_billing("b", message_id), id="r")
         await asyncio.sleep(60)
     assert subjects(repeated()) == {"a"}
-    assert len(KEYS) == 16
+    assert len(KEYS) == 24
 
 
 @pytest.mark.parametrize("is_in_step", [False, True])
@@ -315,7 +316,59 @@ async def test_a_message_id_that_counts_as_new_again_gives_its_tells_new_ids(
     async with ActorSystem() as system, Durable(system, "shop.db", programs) as durable:
         await (durable.run(in_one_step(), id="r") if is_in_step else ask_twice())
     assert repeated() == set()
-    assert len(KEYS) == 16
+    assert len(KEYS) == 24
+
+
+@simulated
+async def test_two_actors_that_get_one_id_from_a_step_send_different_ids() -> None:
+    async def ask_both() -> None:
+        for name in "ada", "bob":
+            await virtual(Billing, name).ask(name, options=SendOptions(id=step_key()))
+
+    main = as_main(free_call(ask_both))
+    KEYS.clear()
+    async with process(main, pay_with_uuid) as durable:
+        await durable.run(main(), id="r")
+        await asyncio.sleep(60)
+    assert repeated() == set()
+    assert len(KEYS) == 24
+
+
+class Dunning(Stateless, persistent="dunning"):
+    """When its timer rings, it bills those who are in `DEBTORS`, in each way that has a name."""
+
+    @program
+    def on_receive(self, message: str) -> Do[None, Any]:
+        if message == "set":
+            self.context.schedule_once(HOUR, "ring")
+        elif message == "ring":
+            for name in DEBTORS:
+                self.context.schedule_once(1, f"{name}: timer", name=name)
+                yield from free_tell(virtual(Cashier, name), f"{name}: tell")
+                yield from free_start(pay_with_uuid(f"{name}: run"), id=name)
+                if name == "ada":
+                    yield from free_start(as_main(pure(None))())
+            yield from free_start(pay_with_uuid("total"))
+        else:
+            yield from free_call(charge, message)
+
+
+DEBTORS: list[str] = []
+
+
+@simulated
+async def test_the_id_of_a_send_does_not_depend_on_the_sends_for_others() -> None:
+    dunning = partial(process, pay_with_uuid, as_main(pure(None)), actors=[Dunning, Cashier])
+    async with dunning():
+        await virtual(Dunning, "all").ask("set")
+    DEBTORS[:] = ["ada", "bob"]
+    async with lost_afterwards(), dunning():
+        await asyncio.sleep(2 * HOUR)
+    DEBTORS[:] = ["bob", "eve"]
+    async with dunning():
+        await asyncio.sleep(60)
+    assert subjects(repeated()) == {"bob", "total"}
+    assert len(KEYS) == 14
 
 
 async def stored_seeds(durable: Durable) -> list[str]:
