@@ -25,7 +25,6 @@ from effactor import (
     free_uuid,
     free_wait_for_signal,
     program,
-    pure,
     race,
     virtual,
 )
@@ -347,7 +346,7 @@ class Dunning(Stateless, persistent="dunning"):
                 yield from free_tell(virtual(Cashier, name), f"{name}: tell")
                 yield from free_start(pay_with_uuid(f"{name}: run"), id=name)
                 if name == "ada":
-                    yield from free_start(as_main(pure(None))())
+                    yield from free_start(read_nothing())
             yield from free_start(pay_with_uuid("total"))
         else:
             yield from free_call(charge, message)
@@ -358,7 +357,7 @@ DEBTORS: list[str] = []
 
 @simulated
 async def test_the_id_of_a_send_does_not_depend_on_the_sends_for_others() -> None:
-    dunning = partial(process, pay_with_uuid, as_main(pure(None)), actors=[Dunning, Cashier])
+    dunning = partial(process, pay_with_uuid, read_nothing, actors=[Dunning, Cashier])
     async with dunning():
         await virtual(Dunning, "all").ask("set")
     DEBTORS[:] = ["ada", "bob"]
