@@ -6,6 +6,7 @@ import asyncio
 from contextlib import asynccontextmanager, suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
+from uuid import uuid4
 
 import pytest
 from lease_rows import store_of
@@ -21,6 +22,8 @@ from effactor_interpreters.storage.transactions import execute
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, Awaitable, Callable, Sequence
+
+    from postgres_node import PostgresNode
 
     from effactor_interpreters.storage.postgres import PostgresDatabase
 
@@ -76,7 +79,7 @@ class Operator:
 @asynccontextmanager
 async def locked(url: str, statement: str) -> AsyncGenerator[Operator]:
     holder = await asyncpg.connect(with_search_path(url))
-    watcher = await asyncpg.connect(url)
+    watcher = await asyncpg.connect(with_search_path(url))
     try:
         await holder.execute(f"BEGIN; {statement}")
         yield Operator(watcher)
@@ -146,8 +149,10 @@ async def test_an_actor_whose_row_stays_locked_does_not_fill_the_server(
 @pytest.mark.process
 @pytest.mark.parametrize("lock", [LOCK_ROW, "LOCK effactor_rests"], ids=["row", "table"])
 async def test_without_a_listener_the_next_connection_ends_only_the_abandoned_session(
-    url: str, postgres_url: str, lock: str
+    url: str, postgres_url: str, lock: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    # A pid proves nothing: after a failover, a new session can have that of an abandoned session.
+    monkeypatch.setattr(asyncpg.Connection, "get_server_pid", lambda _: 57)
     async with (
         tables_with_a_row(url, listens=False) as tables,
         new_tables(url) as other_process,
@@ -165,6 +170,26 @@ async def test_without_a_listener_the_next_connection_ends_only_the_abandoned_se
             await tables.value("SELECT 1")
             await eventually(operator.waiters, patient_sessions)
         await asyncio.gather(*patient)
+
+
+@pytest.mark.process
+async def test_an_abandoned_session_is_ended_although_the_url_switches_to_another_role(
+    postgres_server: PostgresNode,
+) -> None:
+    owner = f"owner_{uuid4().hex}"
+    login = f"login_{uuid4().hex}"
+    postgres_server.sql(
+        f"CREATE ROLE {owner}; CREATE SCHEMA AUTHORIZATION {owner};"
+        f"CREATE ROLE {login} LOGIN NOINHERIT PASSWORD 'p' IN ROLE {owner}"
+    )
+    url = f"{postgres_server.url_of('postgres', login, 'p')}?role={owner}&schema={owner}"
+    operator_url = f"{postgres_server.url}?schema={owner}"
+    async with tables_with_a_row(url) as tables, locked(operator_url, LOCK_ROW) as operator:
+        task = asyncio.ensure_future(tables.database.write(UPDATE, is_one_statement=True))
+        await operator.until_seen(1)
+        await cancel_all([task])
+        assert await tables.value("SELECT current_user") == owner
+        await eventually(operator.waiters, set[int]())
 
 
 @pytest.mark.process

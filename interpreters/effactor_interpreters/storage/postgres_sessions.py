@@ -8,12 +8,21 @@ We put comments before our statements, by which `pg_stat_activity` shows two kin
   https://github.com/MagicStack/asyncpg/issues/1276
 * An *abandoned* session waits for a lock, and does not notice that we have closed its connection
   after a timeout or a cancellation. Each retry would use up another session, so we terminate it
-  before we replace its connection. Its pid would not identify it, because a pooler makes that up.
+  before we replace its connection. Its comment has a random id of that connection. A pid would not
+  do: a pooler makes it up, and a restarted or promoted server gives it to another session.
+
+We never use an abandoned connection again, and nobody waits for its result. So we terminate no
+session that does other work. A commit that waits for a standby is left alone, because its change
+would become visible before the standby has it.
+
+The price is that a pooler cannot share our prepared statements between our connections.
 
 Rejected:
 
 * `lock_timeout` alone. A cancelled caller leaves long before it ends, and behind a pooler a lone
   statement could not have it without a transaction.
+* Keeping the connection until the server answers. The callers who give up on one locked row would
+  soon hold the whole pool, and a lock could not be told from a primary that has gone silent.
 * `client_connection_check_interval`. It is a setting of the session, which a pooler does not keep.
 * A cancel request. It also ends a commit's wait for a synchronous standby, so a retry could confirm
   a change that the next failover loses. And it can crash PgBouncer 1.18:
@@ -25,6 +34,7 @@ from __future__ import annotations
 import time
 from typing import TYPE_CHECKING, Final, NamedTuple, final
 from uuid import uuid4
+from weakref import WeakKeyDictionary
 
 from effactor_interpreters.storage.transactions import execute
 
@@ -54,13 +64,18 @@ _IS_ABANDONED: Final = r"""
     AND state OPERATOR(pg_catalog.<>) 'idle'
     AND (wait_event OPERATOR(pg_catalog.=) 'SyncRep') IS NOT TRUE
 """
+# A session belongs to the role that has logged in, so a role to which `?role=` has switched can
+# neither see nor terminate it. This condition switches back, for its statement only. It uses no
+# column, so Postgres evaluates it before it reads the sessions.
+_AS_LOGIN_ROLE: Final = "(SELECT pg_catalog.set_config('role', 'none', true)) IS NOT NULL"
 _READ_CLOCK_AND_TERMINATE: Final = f"""
     {_READ_CLOCK}, pg_catalog.count(*), pg_catalog.count(
         CASE WHEN wait_event_type OPERATOR(pg_catalog.=) 'Lock' OR {_IS_STALLED}
         THEN pg_catalog.pg_terminate_backend(pid) END
     )
     FROM pg_catalog.pg_stat_activity
-    WHERE usename OPERATOR(pg_catalog.=) current_user
+    WHERE {_AS_LOGIN_ROLE}
+        AND usename OPERATOR(pg_catalog.=) session_user
         AND datname OPERATOR(pg_catalog.=) pg_catalog.current_database()
         AND ({_IS_STALLED} OR {_IS_ABANDONED})
 """
@@ -100,7 +115,7 @@ class AbandonedConnections:
     """The connections that one `PostgresDatabase` has aborted. Several threads may use this."""
 
     def __init__(self) -> None:
-        self._prefix = uuid4().hex[:8]
+        self._ids: WeakKeyDictionary[AsyncpgConnection, str] = WeakKeyDictionary()
         self._aborted_at: dict[str, float] = {}  # monotonic times, by the id of the connection
         self._unchecked: set[str] = set()
 
@@ -110,8 +125,10 @@ class AbandonedConnections:
         return bool(self._unchecked)
 
     def id_of(self, connection: AsyncpgConnection) -> str:
-        """Return an id for an open connection, which the connections of other processes lack."""
-        return f"{self._prefix}-{connection.get_server_pid()}"
+        """Return the id of a connection, which no other connection of any process ever has."""
+        if connection not in self._ids:
+            self._ids[connection] = uuid4().hex
+        return self._ids[connection]
 
     def add(self, connection_id: str) -> None:
         self._aborted_at[connection_id] = time.monotonic()
