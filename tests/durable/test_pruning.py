@@ -27,10 +27,12 @@ from waiting import eventually, until
 
 from effactor import (
     Do,
+    Program,
     SendOptions,
     fail,
     free_ask,
     free_call,
+    free_run_child,
     free_sleep,
     free_wait_for_signal,
     program,
@@ -38,15 +40,19 @@ from effactor import (
     spaced,
     virtual,
 )
+from effactor.coordination import Limit
 from effactor.errors import RunStuck
-from effactor.programs import Again, step_attempt
+from effactor.programs import Again, step_attempt, step_key
+from effactor_interpreters.durable.machine.repeatable_steps import SINCE_START
 from effactor_interpreters.durable.sql import repeating_runs
+from effactor_interpreters.durable.temporal.workflow_state import WorkflowDecision
 from effactor_interpreters.storage.transactions import execute
 
 if TYPE_CHECKING:
     from effactor.durable import Durable
 
 BOOK = virtual(Book, "book")
+ONE_AT_A_TIME = Limit("provider", 1)
 
 
 async def note(text: str) -> int:
@@ -111,6 +117,33 @@ async def test_a_run_that_only_waits_keeps_no_reply(engine: Engine) -> None:
         await until(partial(is_free, durable))
         assert await note("earlier") == 3
         assert await note("charge") == 4
+
+
+@program
+def approval() -> Do[None, Any]:
+    yield from free_wait_for_signal("approved")
+
+
+CHARGE = free_call(note, "charge").retry(recurs(1))
+WAITS: dict[str, Program[Any, Any]] = {
+    "child": free_run_child(approval()),
+    "permit": ONE_AT_A_TIME.with_permit(free_sleep(9 * DAY)),
+    "pause of a repeat": CHARGE.repeat(spaced(9 * DAY)),
+    "retry of a wait": free_wait_for_signal("approved").timeout(DAY).retry(recurs(9)),
+    "after a timeout": free_call(charge_and_hang).timeout(1).lash(lambda _: free_sleep(9 * DAY)),
+}
+
+
+@pytest.mark.parametrize("wait", WAITS)
+@simulated
+async def test_no_kind_of_wait_keeps_a_reply(wait: str) -> None:
+    main = as_main(CHARGE.then(WAITS[wait]))
+    async with process(main, approval) as durable:
+        await durable.start(main(), id="first")
+        await durable.start(main(), id="second")
+        await asyncio.sleep(DAY / 2)
+        assert (await durable._prune(1)).replies == 1
+        assert await durable.runs("stuck") == []
 
 
 async def is_free(durable: Durable) -> bool:
@@ -183,6 +216,7 @@ async def test_prune_warns_of_a_step_that_is_older_than_the_age(
     "damage",
     [
         "UPDATE effactor_events SET waits = NULL",
+        "UPDATE effactor_events SET waits = '[]'",
         "UPDATE effactor_events SET waits = '[5]'",
         """UPDATE effactor_events SET waits = '[["", "repeatable", "", "soon"]]'""",
         "UPDATE effactor_runs SET state = NULL",
@@ -199,6 +233,10 @@ async def test_a_run_that_cannot_be_read_keeps_the_replies(damage: str) -> None:
     async with engine.outsider() as operator:
         await engine_of(operator).database.write(partial(execute, damage))
         assert (await operator._prune(0)).replies == 0
+
+
+def test_a_decision_on_temporal_that_names_no_time_keeps_the_replies() -> None:
+    assert WorkflowDecision._field_defaults["repeatable_since"] == SINCE_START
 
 
 @on_engines("simulated", "postgres")
@@ -279,3 +317,38 @@ async def test_a_run_that_has_ended_keeps_the_keys_of_its_last_journal() -> None
         await durable.signal("r", "mail", key="4")
         await durable.result("r")
         assert (await durable._prune(DAY)).signal_keys == 2
+
+
+@program
+def mailbox(mails: list[str]) -> Do[Again | list[str], Any]:
+    mail = yield from free_wait_for_signal("mail", str)
+    return mails if mail == "last" else Again(mailbox([*mails, mail]))
+
+
+@on_engines("simulated", "sqlite", "postgres")
+async def test_a_step_that_is_repeated_after_a_prune_sends_no_second_signal(engine: Engine) -> None:
+    async def send() -> None:
+        await durable.signal("mailbox", "mail", "invoice", key=step_key())
+        if not is_fixed:
+            raise BusyError
+
+    is_fixed = False
+    sender = as_main(free_call(send))
+    async with engine.process(mailbox, sender) as durable:
+        await durable.start(mailbox([]), id="mailbox")
+        await durable.signal("mailbox", "mail", "earlier", key="earlier")
+        await asyncio.sleep(0.01)
+        with pytest.raises(RunStuck):
+            await durable.run(sender(), id="sender")
+        read = partial(execute, "SELECT 1 FROM effactor_runs WHERE generation = 2")
+        await until(partial(engine_of(durable).database.read, read))
+        pruned = await durable._prune(0)
+        assert pruned.signal_keys == 1
+        assert pruned.held is not None
+        assert pruned.held.run == "sender"
+        is_fixed = True
+        await durable.resume("sender")
+        await durable.result("sender")
+        assert (await durable._prune(0)).signal_keys == 1
+        await durable.signal("mailbox", "mail", "last")
+        assert await durable.result("mailbox") == ["earlier", "invoice"]

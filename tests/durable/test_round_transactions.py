@@ -9,6 +9,7 @@ from releases.direct_tables import DirectTables, direct_tables
 
 from effactor_interpreters.durable.engine import PendingRound
 from effactor_interpreters.durable.machine.state_machine import Ending
+from effactor_interpreters.durable.pruning import Cutoff
 from effactor_interpreters.durable.records.events import JournalEvent
 from effactor_interpreters.durable.records.programs import ProgramCall
 from effactor_interpreters.durable.records.signal_seeds import SignalSeed, with_seed
@@ -180,8 +181,12 @@ def test_prune_stays_at_an_id_until_its_old_keys_are_gone(
     send(tables, "b")
     end(tables)
     monkeypatch.setattr(old_signal_keys, "_BATCH_SIZE", 1)
-    batches = [tables.write(old_signal_keys.prune(9.0, after)) for after in ("", "", "r")]
-    assert batches == [old_signal_keys.Batch(1, ""), old_signal_keys.Batch(0, "r"), None]
+    batches = [tables.write(old_signal_keys.prune(Cutoff(9.0), after)) for after in ("", "", "r")]
+    assert batches == [
+        old_signal_keys.Batch(deleted=1, has_kept=False, after=""),
+        old_signal_keys.Batch(deleted=0, has_kept=False, after="r"),
+        None,
+    ]
     assert tables.column("signal_keys", "key") == ["b"]
 
 

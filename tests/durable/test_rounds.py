@@ -30,6 +30,7 @@ from effactor import (
 from effactor.errors import Failed, RunCancelled, RunStuck
 from effactor.programs import Again, never, step_key
 from effactor_interpreters.durable.machine.state_machine import Ending
+from effactor_interpreters.durable.pruning import Cutoff
 from effactor_interpreters.durable.records.events import JournalEvent
 from effactor_interpreters.durable.records.programs import ProgramCall
 from effactor_interpreters.durable.sql import (
@@ -621,7 +622,7 @@ def test_one_transaction_of_prune_deletes_only_some_of_many_keys() -> None:
     with direct_tables() as tables:
         tables.insert("runs", id="r", next_round="yes")
         tables.write(execute(fill, keys))
-        tables.write(old_signal_keys.prune(1.0, ""))
+        tables.write(old_signal_keys.prune(Cutoff(1.0), ""))
         assert 0 < len(tables.column("signal_keys", "n")) < keys
 
 

@@ -1,8 +1,9 @@
-"""What `prune` has deleted, and which replies of persistent actors it must keep for runs.
+"""What `prune` has deleted, and which replies and signal keys it must keep for runs.
 
-A step that is performed again sends its messages again, and only the stored replies keep the actors
-from handling them twice. A step's code can give a message any id, so we cannot tell which replies
-are its own. We keep them by their time instead.
+A step that is performed again sends its messages and signals again. Only the stored replies of
+actors, and the keys of signals, keep them from counting twice. A step's code can choose any id or
+key, so we cannot tell which are its own. We keep them by their time instead. What follows is said
+of replies, and holds for signal keys too.
 
 Invariants:
 
@@ -42,12 +43,12 @@ class RepeatingRun(NamedTuple):
     is_stuck: bool
 
 
-class HeldReplies(NamedTuple):
-    """The old replies that `prune` has kept for a run.
+class HoldingRun(NamedTuple):
+    """The run that needs the oldest replies and signal keys.
 
     Attributes:
-        run: The id of the run that needs the oldest of them.
-        since: The time from which the replies were kept.
+        run: Its id.
+        since: The time from which it needs them.
         is_lasting: Whether the run is stuck, or its step is older than the age of the pruning. A
             younger step of an old run keeps a few replies too, which needs nobody's attention.
     """
@@ -58,14 +59,34 @@ class HeldReplies(NamedTuple):
     is_lasting: bool
 
     def describe(self) -> str:
-        """Say which run keeps which replies, and what to do about it."""
+        """Say which run keeps what, and what to do about it."""
         why = "has an open step or a retry; wait for its end, or cancel the run"
         if self.is_stuck:
             why = "is stuck; repair it, or end it"
         return (
-            f"the replies of actors since {utc_datetime(self.since):%Y-%m-%d %H:%M:%S} UTC are "
-            f"kept, because the run {quoted(self.run)} {why}"
+            f"the replies and signal keys since {utc_datetime(self.since):%Y-%m-%d %H:%M:%S} UTC "
+            f"are kept, because the run {quoted(self.run)} {why}"
         )
+
+
+class Cutoff(NamedTuple):
+    """What is old enough to prune, and what is needed all the same.
+
+    Attributes:
+        before: What was stored by this time is old.
+        holder: The run that needs the most of what is old, if any run does.
+    """
+
+    before: float
+    holder: HoldingRun | None = None
+
+    @property
+    def until(self) -> float:
+        """What was stored by this time is old, and no run needs it."""
+        if self.holder is None:
+            return self.before
+        # Stop just short of the holder's time, because a reply may have the same timestamp.
+        return math.nextafter(self.holder.since, -math.inf)
 
 
 class Pruned(NamedTuple):
@@ -75,6 +96,7 @@ class Pruned(NamedTuple):
         signal_keys: Those of the runs that stay. The others are deleted with their runs.
         actors: The rows of persistent actors that have no state.
         limits: The rate limits that were no longer in use.
+        held: The run because of which old replies or signal keys were kept, if any were.
     """
 
     runs: int = 0
@@ -82,24 +104,23 @@ class Pruned(NamedTuple):
     replies: int = 0
     actors: int = 0
     limits: int = 0
-    held: HeldReplies | None = None
+    held: HoldingRun | None = None
 
 
-async def prune_store(
-    store: Store, runs: AsyncIterable[RepeatingRun], now: float, age: float
-) -> Pruned:
-    """Delete the replies that are older than *age* seconds, unless one of the *runs* needs them."""
-    before = now - age
-    until = before
-    held: HeldReplies | None = None
+async def find_cutoff(runs: AsyncIterable[RepeatingRun], now: float, age: float) -> Cutoff:
+    """Work out how much of what is older than *age* seconds the *runs* still need."""
+    cutoff = Cutoff(now - age)
     async for run in runs:
         since = max(run.journal_began, run.step_began - age)
-        if since <= until:
-            # Stop just short of that time, because a reply may have the same timestamp.
-            until = math.nextafter(since, -math.inf)
-            is_lasting = run.is_stuck or run.step_began <= before
-            held = HeldReplies(run.id, since, run.is_stuck, is_lasting)
-    deleted = await store.prune(until)
-    if held is not None and not await store.has_replies_between(until, before):
-        held = None
+        if since <= cutoff.until:
+            is_lasting = run.is_stuck or run.step_began <= cutoff.before
+            cutoff = Cutoff(cutoff.before, HoldingRun(run.id, since, run.is_stuck, is_lasting))
+    return cutoff
+
+
+async def prune_store(store: Store, cutoff: Cutoff) -> Pruned:
+    """Delete the old replies that no run needs, and the rows of actors without a state."""
+    deleted = await store.prune(cutoff.until)
+    has_kept = await store.has_replies_between(cutoff.until, cutoff.before)
+    held = cutoff.holder if has_kept else None
     return Pruned(replies=deleted.replies, actors=deleted.actors, held=held)

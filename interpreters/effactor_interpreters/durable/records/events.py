@@ -59,7 +59,8 @@ LATEST_TIME: Final = 253_402_300_799.0
 # A special value of `RunWait.kind`. Such an entry is not a real wait. It records that the run is
 # waiting only for child runs.
 ONLY_CHILDREN: Final = "only children"
-# Another such value. The entry's `due` is when the run's oldest repeatable step began.
+# Another such value. The entry's `due` is when the run's oldest repeatable step began, or None if
+# the run has no such step.
 REPEATABLE: Final = "repeatable"
 LISTED_UNREAD: Final = 20  # how many names of unread signals a status lists at most
 

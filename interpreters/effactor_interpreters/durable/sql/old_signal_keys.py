@@ -1,7 +1,8 @@
 """Prune the idempotency keys of signals under an id that stays: one with rounds, or with `Again`.
 
 Invariant: a key stays while its signal is in the inbox or in the current journal. The journal of a
-round that has ended does not count, because the id goes on without it.
+round that has ended does not count, because the id goes on without it. A key also stays while a
+step may send its signal again: see durable/pruning.py.
 """
 
 from __future__ import annotations
@@ -12,6 +13,7 @@ from effactor_interpreters.durable.sql.run_formats import IS_READABLE
 from effactor_interpreters.storage.transactions import execute
 
 if TYPE_CHECKING:
+    from effactor_interpreters.durable.pruning import Cutoff
     from effactor_interpreters.storage.transactions import Transaction
 
 _BATCH_SIZE: Final = 5000  # how many keys one transaction deletes
@@ -44,7 +46,7 @@ _READ_OLD_KEYS: Final = """
     )
     SELECT key FROM ranked LEFT JOIN in_use USING (name)
     WHERE at <= $2 AND from_newest > coalesce(signals, 0)
-    LIMIT $3
+    ORDER BY at LIMIT $3
 """
 _DELETE_KEYS: Final = """
     DELETE FROM effactor_signal_keys WHERE run = $1 AND key {IN $2} AND at <= $3 RETURNING 1
@@ -52,19 +54,27 @@ _DELETE_KEYS: Final = """
 
 
 class Batch(NamedTuple):
-    """How many keys one call of `prune` has deleted, and the *after* for the next call."""
+    """What one call of `prune` has done.
+
+    Attributes:
+        deleted: How many keys it has deleted.
+        has_kept: Whether it has kept an old key only because a step may need it.
+        after: The *after* for the next call.
+    """
 
     deleted: int
+    has_kept: bool
     after: str
 
 
-def prune(before: float, after: str) -> Transaction[Batch | None]:
-    """Delete a batch of keys from *before* or earlier, of the first id greater than *after*.
+def prune(cutoff: Cutoff, after: str) -> Transaction[Batch | None]:
+    """Delete a batch of old keys, of the first id greater than *after*.
 
     Return None if no id is left.
     """
-    for [run] in (yield from execute(_FIND_RUN, after, before)):
-        keys = [key for [key] in (yield from execute(_READ_OLD_KEYS, run, before, _BATCH_SIZE))]
-        deleted = yield from execute(_DELETE_KEYS, run, keys, before)
-        return Batch(len(deleted), after if len(keys) == _BATCH_SIZE else str(run))
+    for [run] in (yield from execute(_FIND_RUN, after, cutoff.before)):
+        rows = yield from execute(_READ_OLD_KEYS, run, cutoff.before, _BATCH_SIZE)
+        keys = [key for [key] in rows]
+        deleted = len((yield from execute(_DELETE_KEYS, run, keys, cutoff.until)))
+        return Batch(deleted, deleted < len(keys), after if deleted == _BATCH_SIZE else str(run))
     return None

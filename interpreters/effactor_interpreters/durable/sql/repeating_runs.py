@@ -65,12 +65,10 @@ class _UnfinishedRun(NamedTuple):
             return SINCE_START
         with suppress(ValueError, TypeError, KeyError, RecursionError):
             waits = [record_from(RunWait, fields) for fields in json.loads(self.waits or "")]
-            times = [wait.due for wait in waits if wait.kind == REPEATABLE]
-            if not times:
-                return None
-            if is_time(times[0]):
-                return times[0]
-        return SINCE_START  # the column is damaged
+            [since] = [wait.due for wait in waits if wait.kind == REPEATABLE]
+            if since is None or is_time(since):
+                return since
+        return SINCE_START  # the column is damaged, or does not say
 
 
 async def read(database: Database, started_by: float) -> AsyncIterator[RepeatingRun]:

@@ -44,7 +44,7 @@ from effactor_interpreters.durable.machine.state_machine import DAMAGED, TERMINA
 from effactor_interpreters.durable.performing.performer import LOG
 from effactor_interpreters.durable.performing.permits import LimitWaits
 from effactor_interpreters.durable.performing.run_steps import awaited_limits
-from effactor_interpreters.durable.pruning import Pruned, RepeatingRun, prune_store
+from effactor_interpreters.durable.pruning import Pruned, RepeatingRun, find_cutoff, prune_store
 from effactor_interpreters.durable.records.events import JournalEvent
 from effactor_interpreters.durable.records.formats import RunTooNew
 from effactor_interpreters.durable.records.steps import JournalName
@@ -718,8 +718,8 @@ class TemporalEngine:
             return Pruned(runs=len(old))
         await prune_checkpoints(self._connection, store.database, before, old)
         running = [each for each in latest.values() if _state_of(each) == "running"]
-        repeating = self._repeating_runs(running, before)
-        pruned = await prune_store(store, repeating, now, seconds)
+        cutoff = await find_cutoff(self._repeating_runs(running, before), now, seconds)
+        pruned = await prune_store(store, cutoff)
         return pruned._replace(runs=len(old))
 
     async def _repeating_runs(

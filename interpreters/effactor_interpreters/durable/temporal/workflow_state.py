@@ -26,6 +26,7 @@ from typing import TYPE_CHECKING, Final, Literal, NamedTuple, Self, final, get_a
 
 from effactor.programs._signals import is_reserved
 from effactor_interpreters.durable.machine.held_exceptions import HeldException, Repair
+from effactor_interpreters.durable.machine.repeatable_steps import SINCE_START
 from effactor_interpreters.durable.machine.state_machine import Ending
 from effactor_interpreters.durable.performing.run_steps import exit_signal
 from effactor_interpreters.durable.records.events import PERMIT_SIGNAL, JournalEvent, to_json
@@ -297,7 +298,7 @@ class WorkflowDecision(NamedTuple):
         format: The format version that is needed to read *events* and *again*.
         workflow_format: The format version that is needed to carry out this decision.
         repeatable_since: When the oldest step that the run may perform again began, for `prune`.
-            It is None if there is no such step, and has no meaning if the run is *held*.
+            It is None if there is no such step. A decision that does not say keeps all replies.
     """
 
     at: float
@@ -321,7 +322,7 @@ class WorkflowDecision(NamedTuple):
     children_of_waits: Sequence[str] = ()
     format: int = FIRST_FORMAT
     workflow_format: int = FIRST_FORMAT
-    repeatable_since: float | None = None
+    repeatable_since: float | None = SINCE_START
 
     @classmethod
     def of_result(cls, run: str, result: RawValue) -> WorkflowDecision | None:
