@@ -168,9 +168,11 @@ class ActorContext(Orchestration, Scheduling, Protocol):
         Its changes of the state are dropped, and so are its timers, even those that it sets after
         this call. If the handler fails, nothing is deleted.
 
-        The next message, on any replica, finds a new actor: a copy restarts if the state is still
-        gone, and otherwise loads the new state. Saved ids and replies stay until they are pruned,
-        so a repeated message still counts once. To erase those too, use `ActorSystem.delete_state`.
+        The next message, on any replica, finds a new actor. If the state is still gone, the copy
+        gets a new object, which does not count as a restart. Otherwise it loads the new state.
+
+        Saved ids and replies stay until they are pruned, so a repeated message still counts once.
+        To erase those too, use `ActorSystem.delete_state`.
 
         Raises:
             TypeError: If this actor is not persistent.

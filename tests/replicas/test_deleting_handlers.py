@@ -17,8 +17,10 @@ from lives import DAY, life, simulated
 from replicas.copies import (
     ADA,
     BOB,
+    SERVER,
     Diary,
     SlowHandler,
+    clock,
     every,
     on_each_store,
     once,
@@ -34,6 +36,7 @@ from effactor import (
     ActorSystem,
     Do,
     Message,
+    OneForOneStrategy,
     SendOptions,
     actormethod,
     free_ask,
@@ -42,8 +45,11 @@ from effactor import (
     program,
     virtual,
 )
+from effactor.actors import Middleware
+from effactor.events import DeadLettered, Dropped, HandlerRaised, Restarted, SystemEvent
 from effactor.interpreters import explore
 from effactor.programs import checkpoint
+from effactor.schedules import exponential
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -120,12 +126,61 @@ async def test_the_changes_of_a_deleting_handler_are_dropped_and_need_not_be_sto
 
 @simulated
 async def test_a_deletion_is_no_failure_of_the_actor(caplog: pytest.LogCaptureFixture) -> None:
-    async with replicas(1) as [system]:
+    strategy = OneForOneStrategy(max_restarts=0, backoff=exponential(DAY))
+    events: list[SystemEvent] = []
+    async with ActorSystem(store=SERVER, strategy=strategy) as system:
+        system.events.subscribe(events.append, Restarted, HandlerRaised, Dropped, DeadLettered)
         diary = await system.spawn(Diary, "one")
-        for line in "abcdefghijkl":  # more restarts than a supervisor would allow
+        began = clock()
+        for line in "abc":
             await diary.tell(line)
             assert await diary.ask(delete) == [line]
+        assert clock() - began < 60
+    assert events == []
     assert not caplog.text
+
+
+@pytest.mark.parametrize("deleter", ["handler", "system"])
+@simulated
+async def test_a_new_object_after_a_deletion_runs_no_hook_of_a_restart(deleter: str) -> None:
+    hooks: list[str] = []
+
+    class Watching(Middleware):
+        async def on_restart(self, ref: object, error: BaseException) -> None:
+            hooks.append("middleware")
+
+    class Hooked(Diary, persistent="hooked-diary"):
+        def on_started(self) -> None:
+            hooks.append("on_started")
+
+        def on_stopped(self) -> None:
+            hooks.append("on_stopped")
+
+        def on_pre_restart(self, error: BaseException, message: object) -> None:
+            hooks.append("on_pre_restart")
+
+        def on_restart(self, error: BaseException) -> None:
+            hooks.append("on_restart")
+
+    async with replicas(1) as [system]:
+        diary = await system.spawn(Hooked, "one", middlewares=[Watching()])
+        await diary.ask("old")
+        await (diary.ask(delete) if deleter == "handler" else system.delete_state(diary))
+        assert await diary.ask("new") == ["new"]
+        assert hooks == ["on_started", "on_stopped", "on_started"]
+
+
+async def test_a_new_object_that_fails_to_start_is_tried_again_at_the_next_message(
+    monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
+    async with replicas(1, str(tmp_path / "shop.db")) as [system]:
+        await system.ask(ADA, "old")
+        await system.ask(ADA, delete)
+        with monkeypatch.context() as patch:
+            patch.setattr(Diary, "on_started", lambda _: 1 / 0)
+            with pytest.raises(ZeroDivisionError):
+                await system.ask(ADA, "refused")
+        assert await system.ask(ADA, "new") == ["new"]
 
 
 async def test_a_shutdown_handles_the_messages_behind_a_deletion(tmp_path: Path) -> None:
@@ -282,6 +337,23 @@ async def test_tells_keep_their_order_across_deletions_and_the_row_goes_after_th
     assert await first.ask(ADA, "new") == ["new"]
 
 
+@on_each_store
+async def test_the_tells_of_an_actor_whose_versions_begin_again_are_no_repetitions(
+    first: ActorSystem, second: ActorSystem
+) -> None:
+    async def tell_and_delete(diary: Diary) -> None:
+        await BOB.tell("bye")
+        diary.context.delete_state()
+
+    for system in (first, second, first):
+        await system.ask(ADA, tell_and_delete, options=SendOptions(id="one"))
+        await until_delivered(system)
+        await query(system, "DELETE FROM effactor_replies WHERE name = 'diary/ada'")
+        await store_of(system).prune(0)  # removes the row, but not the replies of Bob
+        assert await query(system, ROWS) == []
+    assert await second.ask(BOB, read) == ["bye"] * 3
+
+
 @pytest.mark.parametrize("receiver", ["/mailer", "topic orders", "program ship"])
 @simulated
 async def test_a_message_that_was_set_aside_outlasts_a_deletion_and_keeps_its_senders_row(
@@ -345,6 +417,12 @@ class Session(Actor[Any], persistent="session"):
         return self.visits
 
     @actormethod
+    def show(self) -> int:
+        if not self.visits:
+            self.context.delete_state()
+        return self.visits
+
+    @actormethod
     def end(self) -> int:
         self.context.delete_state()
         return threading.get_ident()
@@ -375,6 +453,24 @@ class Session(Actor[Any], persistent="session"):
 
     def load_state(self, state: int) -> None:
         self.visits = state
+
+
+@simulated
+async def test_a_session_stays_expired_after_a_repeated_visit_and_a_read_that_deletes() -> None:
+    session = virtual(Session, "ada")
+    async with replicas() as (first, second):
+        for system in (first, second):
+            assert await system.ask(session, Session.visit(), options=SendOptions(id="one")) == 1
+        assert await second.ask(session, Session.show()) == 1
+        await asyncio.sleep(10)
+        for system in (first, second):
+            assert await system.ask(session, Session.visit(), options=SendOptions(id="one")) == 1
+            assert await system.persistent_ids(Session) == []
+            assert await system.ask(session, Session.show()) == 0
+            assert await system.persistent_ids(Session) == []
+        await store_of(first).prune(math.inf)
+        everything = "SELECT name FROM effactor_actors UNION SELECT name FROM effactor_replies"
+        assert await query(first, f"{everything} UNION {SENDERS}") == []
 
 
 @pytest.mark.parametrize("message", ["program", Session.end_in_task()], ids=["program", "task"])

@@ -117,7 +117,7 @@ def receive(envelope: MessageEnvelope, cell: Cell, *, is_prepared: bool = False)
         if envelope.next_call is HANDLER_RUNS:
             yield from wait_for_handler(envelope)
         if envelope.stashed and envelope.refused is not None:
-            return STASHED  # a persistent actor restarts first; see `Persistence._restart_before`
+            return STASHED  # see `Persistence._replace_instance_before`
         refusal = _refusal(cell, envelope, error)
         if refusal is not None:
             return refusal

@@ -5,6 +5,9 @@ This code runs in the driver of the actor's cell. `supervision.py` decides wheth
 An actor whose restart has failed waits for its next message as an `Unstarted`, and then makes
 another attempt. So a brief database outage fails the messages sent during the outage, but does not
 stop the actor.
+
+A persistent actor also needs a new instance after its state was deleted. That is no failure, so it
+has no error: only `on_stopped` and `on_started` run, and nothing reports a restart.
 """
 
 from __future__ import annotations
@@ -55,13 +58,13 @@ The delay starts at `_FIRST_RETRY_DELAY`, and doubles with each failure.
 
 
 def restart(
-    cell: Cell, error: BaseException, message: object, delay: float
+    cell: Cell, error: BaseException | None, message: object, delay: float
 ) -> Steps[BaseException | None]:
     """Replace the actor's instance, keeping its ref, path and mailbox.
 
     The old instance ends immediately, and the new instance is created *delay* seconds later. If the
     actor is stopped in between, no new instance is created. A graceful stop only skips the delay,
-    because the queued messages must still be handled.
+    because the queued messages must still be handled. *error* is None if nothing has failed.
 
     Returns:
         The exception if the new instance failed to start, otherwise None.
@@ -74,7 +77,7 @@ def restart(
     return (yield from _begin_instance(cell, error))
 
 
-def _end_instance(cell: Cell, error: BaseException, message: object) -> Steps[None]:
+def _end_instance(cell: Cell, error: BaseException | None, message: object) -> Steps[None]:
     """Shut the old instance down: cancel its timers, stop its children and run its hooks."""
     extras = cell.extras
     if cell.own_router is not None:
@@ -84,7 +87,8 @@ def _end_instance(cell: Cell, error: BaseException, message: object) -> Steps[No
     yield from begin_last_hooks(cell)
     if not extras.instance_over:
         unstash_all(cell)  # the new instance handles the stashed messages
-        yield from run_last_hook(cell, "on_pre_restart", error, message)
+        if error is not None:
+            yield from run_last_hook(cell, "on_pre_restart", error, message)
     keeps_children = cell.actor.keep_children
     if not keeps_children:
         yield from stop_children(cell, "now")
@@ -128,19 +132,21 @@ def _back_off(cell: Cell, delay: float) -> Steps[None]:
         wait.timer.cancel()
 
 
-def _begin_instance(cell: Cell, error: BaseException) -> Steps[BaseException | None]:
+def _begin_instance(cell: Cell, error: BaseException | None) -> Steps[BaseException | None]:
     """Create the new instance and run its hooks. Return the exception if that fails."""
     extras = cell.extras
     extras.instance += 1  # this also cancels the messages of the old instance's timers to itself
     extras.restarts_of_children = None  # the new instance counts its children's restarts from zero
     try:
-        for middleware in middlewares_of(cell):
-            yield from cell.finish(middleware.on_restart(cell.ref, error))
+        if error is not None:
+            for middleware in middlewares_of(cell):
+                yield from cell.finish(middleware.on_restart(cell.ref, error))
         cell.adopt(new_instance(extras.factory or type(cell.actor)))
         yield from restore(cell)
         if cell.own_router is not None:
             yield from cell.own_router.begin()
-        yield from run_hook(cell, "on_restart", error)
+        if error is not None:
+            yield from run_hook(cell, "on_restart", error)
         yield from run_hook(cell, "on_started")
     except BaseException as failure:
         if is_fatal(cell, failure):
@@ -151,10 +157,15 @@ def _begin_instance(cell: Cell, error: BaseException) -> Steps[BaseException | N
     # If an earlier restart failed, a new message triggered this attempt and was stashed meanwhile.
     # Put that message back into the mailbox.
     unstash_all(cell)
+    if error is not None:
+        _report(cell, error)
+    return None
+
+
+def _report(cell: Cell, error: BaseException) -> None:
     cell.system.world.observer.on_restart(cell, error)
     if cell.system.observed:
         cell.system.events._emit(Restarted(cell.ref.path, cell.clock(), error))
-    return None
 
 
 @final

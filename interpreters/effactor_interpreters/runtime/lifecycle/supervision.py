@@ -37,6 +37,7 @@ from effactor_interpreters.runtime.state.system import DEFAULT_STRATEGY
 from effactor_interpreters.runtime.state.system_messages import (
     FailureNotice,
     Restart,
+    StateDeleted,
     StopRequest,
     SystemMessage,
 )
@@ -178,8 +179,7 @@ def restart_on_request(cell: Cell, request: Restart) -> Steps[None]:
     """Restart without asking the supervisor, for example because a sibling has failed."""
     if request.is_over(cell):
         return
-    if request.is_failure:
-        cell.system.log.warning("%s restarts after %s", cell.full_path, quoted(request.error))
+    cell.system.log.warning("%s restarts after %s", cell.full_path, quoted(request.error))
     unread = _consumed_by(cell)
     failure = yield from _restart(
         cell, request.error, None, request.delay, request.if_it_fails, unread
@@ -188,15 +188,21 @@ def restart_on_request(cell: Cell, request: Restart) -> Steps[None]:
         yield from supervise(cell, failure, None, unread)
 
 
+def replace_deleted(cell: Cell, notice: StateDeleted) -> Steps[None]:
+    """Give a persistent actor a new instance. No supervisor is asked, because nothing failed."""
+    if notice.instance == instance_of(cell):
+        yield from _restart(cell, None, None, 0.0, "wait", _consumed_by(cell))
+
+
 def _restart(
     cell: Cell,
-    error: BaseException,
+    error: BaseException | None,
     message: object,
     delay: float,
     if_it_fails: IfRestartFails,
     unread: tuple[str, ...],
 ) -> Steps[BaseException | None]:
-    """Restart an actor.
+    """Restart an actor. *error* is None if it only needs a new instance after a deletion.
 
     If the restart fails and the supervisor must decide again, return the restart's error. Otherwise
     return None.
@@ -205,7 +211,8 @@ def _restart(
     if not cell.is_alive:
         return None
     if failure is None:
-        _report_unread(cell, f"was restarted after {quoted(error)}", unread)
+        cause = "the deletion of its state" if error is None else quoted(error)
+        _report_unread(cell, f"was restarted after {cause}", unread)
         return None
     is_cancelled = isinstance(failure, HandlerFailed) and isinstance(failure.cause, CancelledError)
     if is_cancelled and cell.killed is not None:

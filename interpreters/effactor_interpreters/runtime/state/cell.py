@@ -44,6 +44,7 @@ from effactor_interpreters.runtime.state.replies import (
 from effactor_interpreters.runtime.state.runs import OwnerInSystem
 from effactor_interpreters.runtime.state.system_messages import (
     FailureNotice,
+    StateDeleted,
     StopRequest,
     SystemMessage,
 )
@@ -321,10 +322,10 @@ class Cell(OwnerInSystem, TurnTaker["System"]):
             self.mailbox = self.system.world.new_mailbox(self)
         self.mailbox.appendleft(item)
 
-    def fail_soon(self, failure: FailureNotice) -> None:
-        """Make the actor go through supervision for *failure* before it handles another message."""
+    def fail_soon(self, notice: FailureNotice | StateDeleted) -> None:
+        """Make the actor act on *notice*, usually by a restart, before its next message."""
         if self.is_alive:
-            self.put_first(failure)
+            self.put_first(notice)
             if self.state == IDLE:
                 self.enqueue()
 

@@ -129,11 +129,21 @@ class Restart(FailureNotice):
 
     delay: float  # seconds to wait before creating the new instance
     if_it_fails: IfRestartFails
-    is_failure: bool = True  # false if the actor only restarts because its state was deleted
 
     @override
     def __repr__(self) -> str:
         return f"restart after {quoted(self.error)}"
+
+
+@dataclass(eq=False, repr=False, slots=True)
+class StateDeleted(SystemMessage):
+    """Replaces the instance of a persistent actor that has found its stored state deleted."""
+
+    instance: int  # the notice is ignored if a restart has already replaced this instance
+
+    @override
+    def __repr__(self) -> str:
+        return "new instance after the deletion of its state"
 
 
 class Probe(SystemMessage):
