@@ -140,7 +140,7 @@ class PydanticAgent(AgentActor[In, Out]):
 
         Raises:
             ModelFailed: If the last response was cut off by a limit of tokens or a content filter.
-            ModelAPIError: If pydantic-ai reports that the stream of a response has ended early.
+            pydantic_ai.exceptions.ModelAPIError: If the stream of a response has ended early.
             CancelledError: If the run was cancelled in pydantic-ai, such as by `ctx.cancel()`.
             ValueError: In a durable run, if concurrent runs differ only in their options.
             Exception: Any exception of pydantic-ai or of a tool.
