@@ -7,6 +7,7 @@ from contextlib import asynccontextmanager
 from datetime import UTC, datetime, timedelta
 from functools import partial
 from typing import TYPE_CHECKING, Final
+from unittest import mock
 
 import pytest
 from lease_rows import query, store_of
@@ -14,8 +15,9 @@ from lives import DAY
 from replicas.copies import ADA, BOB, Diary, every, once, read
 from waiting import eventually, until
 
-from effactor import ActorSystem
+from effactor import ActorSystem, SendOptions
 from effactor_interpreters.live.world import LiveWorld
+from effactor_interpreters.runtime.outbox.receivers import Receivers
 from effactor_interpreters.runtime.system.actor_system import system_of
 from effactor_interpreters.storage import outbox
 from effactor_interpreters.storage.server_clock import ServerClock
@@ -106,6 +108,21 @@ async def test_a_tell_and_its_lease_have_the_times_of_the_server(
         monkeypatch.setattr(Diary, "on_line", look)
         await system.ask(ADA, lambda _: BOB.tell_nowait("hello"))
         await eventually(lambda: seen, [[0, 0]])
+
+
+@pytest.mark.parametrize(
+    ("sender_error", "relay_error"), [(-DAY, 0), (0, DAY)], ids=["slow sender", "fast relay"]
+)
+async def test_a_wrong_clock_does_not_end_the_time_to_live_of_a_stored_tell(
+    postgres_url: str, sender_error: float, relay_error: float
+) -> None:
+    options = SendOptions(time_to_live=HOUR)
+    with mock.patch.object(Receivers, "send", side_effect=ConnectionError):
+        async with replica(postgres_url, sender_error) as sender:
+            await sender.ask(ADA, lambda _: BOB.tell_nowait("hello", options=options))
+    async with replica(postgres_url, relay_error) as relay:
+        await eventually(partial(hours_ahead, relay), [])
+        assert await relay.ask(BOB, read) == ["hello"]
 
 
 async def test_the_server_lets_no_timer_be_claimed_early(postgres_url: str) -> None:

@@ -502,7 +502,7 @@ async def _first_deployment(stores: Stores) -> None:
         await _give_to_dead_worker(stores, "writing")
 
 
-async def _fail_to_send(_receivers: Receivers, _need: object, body: str) -> None:
+async def _fail_to_send(_receivers: Receivers, _need: object, body: str, *_: object) -> None:
     if "poison" in body:
         raise ValueError(effect("poison"))
     raise ConnectionError

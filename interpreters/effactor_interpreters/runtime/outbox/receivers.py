@@ -119,7 +119,7 @@ def _virtual_ancestor(path: str) -> VirtualId | None:
 
 
 class _StoredTell(NamedTuple):
-    """The body of an entry for an actor. *expires* is in seconds since 1970."""
+    """The body of an entry for an actor. *expires* is a Unix time on the database's clock."""
 
     path: str
     message: object
@@ -207,16 +207,22 @@ class Receivers:
         return Need("virtual", kind, encoding_of(self._system).values.stored_name(cls) or "")
 
     def tell_entry(
-        self, need: Need, path: str, message: object, options: SendOptions, ids: IdSource
+        self,
+        need: Need,
+        path: str,
+        message: object,
+        options: SendOptions,
+        ids: IdSource,
+        now: float,
     ) -> NewEntry:
-        """Encode a message for an actor, or raise `Unencodable`."""
+        """Encode a message for an actor, or raise `Unencodable`. *now* is the database's time."""
         message_id = str(options.id or ids.identity())
         options = replace(options, id=message_id)
         fields = {name: getattr(options, name) for name in _STORED_OPTIONS}
         fields["headers"] = {**self._system.carrier.headers(), **options.headers}
         expires = None
         if options.time_to_live is not None:  # time spent in the outbox counts towards the limit
-            expires = self._system.world.now().timestamp() + to_seconds(options.time_to_live)
+            expires = now + to_seconds(options.time_to_live)
         tell = _StoredTell(path, message, fields, expires, new_seed(ids))
         return self._entry(need, path, message_id, tell)
 
@@ -347,8 +353,8 @@ class Receivers:
 
     # ------------------------------------------------------------ sending entries
 
-    async def send(self, need: Need, body: str) -> None:
-        """Deliver one entry, and raise if that fails.
+    async def send(self, need: Need, body: str, now: float) -> None:
+        """Deliver one entry, and raise if that fails. *now* is the database's time.
 
         Return only once the message has been handled or stored on a server, or the run has been
         stored.
@@ -360,7 +366,8 @@ class Receivers:
         elif need.kind == "topic":
             await self._publish(self._decode(_StoredPublish, body))
         else:
-            await self._tell(need, self._decode(_StoredTell, body))
+            tell = self._decode(_StoredTell, body)
+            await self._tell(need, tell, None if tell.expires is None else tell.expires - now)
 
     async def send_timer(self, need: Need, entry: OutboxEntry) -> float | None:
         """Like `send`, for a timer. Return its interval in seconds, or None if it rings once."""
@@ -392,12 +399,11 @@ class Receivers:
         if confirmation is not None:
             await confirmation
 
-    async def _tell(self, need: Need, tell: _StoredTell) -> None:
-        path, message, fields, expires, seed = tell
+    async def _tell(self, need: Need, tell: _StoredTell, time_to_live: float | None = None) -> None:
+        path, message, fields, _, seed = tell
         if not _is_path_for(need, path):
             raise DamagedBody
         system = self._system
-        time_to_live = None if expires is None else expires - system.world.now().timestamp()
         if time_to_live is not None and time_to_live <= 0:
             reason = "the message waited longer than its time to live"
             system.dead_letter(message, self._full_path(path), reason, LATE)
