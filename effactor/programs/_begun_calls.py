@@ -9,15 +9,21 @@ also stores by when a repetition must have reached the call. There are two such 
   the new code may not reach it, for example if the tool now needs an approval, or was removed.
 * The first checkpoint of each name *comes first* in every attempt, if it began while its step
   waited for nothing else, and before any failure. Suppose that a new checkpoint comes first, that
-  another of its name is stored as coming first, and that the step has no other task. Then the
-  arguments have changed, as they do with LangGraph's random message ids.
+  another of its name is stored as coming first, and that the step has no other task. Then either
+  an argument is random, or the step makes its calls in another order, as in a loop over a `set`.
+  To tell which, we abort the step before the call, and repeat it at once. A random argument then
+  differs again, whereas the order stays the same within a process.
+
+LangGraph writes its random ids into the caller's message objects, which may outlive an attempt. A
+repetition proves nothing then, so a changed first call with such a message is stuck at once.
 
 If a new call begins while other stored checkpoints are unreached, we cannot know whether it repeats
 one of them. We log a warning before that call.
 
 Invariants:
 
-* A step that is deterministic in each of its tasks is never stopped, however they interleave.
+* A step that is deterministic in each of its tasks is never stopped, however they interleave. It
+  may also begin with another call in each process, unless that call has a LangChain message.
 * The check never waits for another task, which might in turn be waiting for the new call.
 * An agent run that has skipped a marked call sends no new request to the model, and returns no
   result. It therefore stores nothing that the old code would skip in turn, and the durable run
@@ -38,13 +44,16 @@ before the stored calls, which the step then still reaches.
 from __future__ import annotations
 
 import sys
-from typing import TYPE_CHECKING, Any, Final, final
+from dataclasses import is_dataclass
+from typing import TYPE_CHECKING, Any, Final, cast, final
 
 from effactor._internal.quoting import quoted
 from effactor.programs._exits import Succeeded
 from effactor.programs._step_keys import CheckpointId, current_scope
 
 if TYPE_CHECKING:
+    from collections.abc import Iterable
+
     from effactor.programs._exits import Exit
     from effactor.programs._step_keys import CheckpointRecords, KeyScope, ScopeExecution
 
@@ -95,7 +104,7 @@ class BegunCalls:
         self._unreached_by(execution).pop(checkpoint.path, None)
         return outcome
 
-    def check_new_call(self, new: CheckpointId) -> None:
+    async def check_new_call(self, new: CheckpointId, arguments: object) -> None:
         """Stop the step if *new* repeats a stored call under a new key, and warn if it may."""
         execution = self._scope.execution
         if execution is None:
@@ -105,13 +114,8 @@ class BegunCalls:
         replaces_stored_call = new.comes_first and new.name in first_names
         # The step may have started several tasks, and now await them in another order.
         if replaces_stored_call and not self._records.has_concurrent_tasks(execution):
-            self._records.refuse_step(
-                f"it has recognized none of its stored checkpoints named {quoted(new.name)}, and "
-                "would make their calls again with new keys; pass them no argument that differs "
-                "between attempts, such as a message with a random id; if a deploy has changed the "
-                "arguments, restore them until this step has ended; to make the calls again "
-                "anyway, give the checkpoint another name"
-            )
+            await self._refuse_message_ids(new, arguments)
+            self._refuse_random_arguments(new)
         # Once an agent run has recognized its first response, its marks decide.
         is_left_to_marks = execution.has_recognized_call and not self._has_own_calls()
         if execution.has_warned or is_left_to_marks:
@@ -124,6 +128,35 @@ class BegunCalls:
                 f"{len(names)} of its stored checkpoints, such as {_some_of(names)}; that is "
                 "harmless if it reaches them later, but if their names or arguments have changed, "
                 "it now makes these calls again with new keys"
+            )
+
+    async def _refuse_message_ids(self, new: CheckpointId, arguments: object) -> None:
+        """Make the run stuck if *arguments* have LangGraph's ids, now or in an earlier attempt.
+
+        We store the refusal. Otherwise the deploy that removes the messages from the arguments
+        would look like another order of the calls, and every stuck run would pay again.
+        """
+        path = self._scope.work.digest([new.work, new.within, "refusal", new.name])
+        # It lies within itself, so that it never counts as a call that the step should reach.
+        refusal = CheckpointId(new.work, path, path, f"refuse {new.name}")
+        if await self._records.load(refusal) is None and not _has_message_with_id(arguments):
+            return
+        await self._records.store(refusal, Succeeded(None))
+        self._records.refuse_step(
+            f"it has recognized none of its stored checkpoints named {quoted(new.name)}, and would "
+            "make their calls again with new keys, because LangGraph gives messages random ids; "
+            "keep messages out of the arguments, as in checkpoint(name, lambda: handler(request)); "
+            "then cancel this run, or give the checkpoint another name to make the calls again"
+        )
+
+    def _refuse_random_arguments(self, new: CheckpointId) -> None:
+        if not self._records.recurs_in_repetition(new):
+            self._records.refuse_step(
+                f"it has recognized none of its stored checkpoints named {quoted(new.name)}, and "
+                "begins with other arguments in each attempt; if only the order of its calls "
+                "varies, sort them, and the run continues; if an argument is random, such as the "
+                "id of a message, cancel this run before you fix that, or it will make its calls "
+                "again with new keys"
             )
 
     def _has_own_calls(self) -> bool:
@@ -176,6 +209,35 @@ class BegunCalls:
                 "them again with new keys; restore the agent until this step has ended, with the "
                 "names, parameters and requires_approval of its tools"
             )
+
+
+def _has_message_with_id(arguments: object) -> bool:
+    """Return whether *arguments* contain a LangChain message with an id, also in a request."""
+    langchain = sys.modules.get("langchain_core.messages")
+    if langchain is None:
+        return False
+    unvisited: list[Any] = [arguments]
+    visited: set[int] = set()
+    while unvisited:
+        value = unvisited.pop()
+        if id(value) in visited:
+            continue
+        visited.add(id(value))
+        if isinstance(value, langchain.BaseMessage) and value.id is not None:
+            return True
+        unvisited += _parts_of(value)
+    return False
+
+
+def _parts_of(value: object) -> Iterable[object]:
+    if isinstance(value, dict):
+        return cast("dict[object, object]", value).values()
+    if isinstance(value, list | tuple):
+        return cast("Iterable[object]", value)
+    # A graph's state may be a dataclass, like a request, or a model of pydantic.
+    is_record = is_dataclass(type(value)) or hasattr(type(value), "model_fields")
+    attributes: dict[str, object] = getattr(value, "__dict__", {}) if is_record else {}
+    return attributes.values()
 
 
 def _some_of(names: list[str]) -> str:

@@ -70,9 +70,9 @@ async def checkpoint(name: str, function: Callable[..., Any], /, *args: Any, **k
     The code between checkpoints runs again, and must make the same calls. A checkpoint is
     identified by its name, its arguments, and the number of equal checkpoints before it. So its
     function may change in a deployment, but with another name or other arguments it is another
-    call. If a repeated step therefore recognizes none of its stored checkpoints of one name, the
-    run is stuck before the new call. Where effactor cannot be sure of that, as in concurrent tasks,
-    it logs a warning before the call.
+    call. If a repeated step recognizes none of its stored checkpoints of one name because an
+    argument is random, the run is stuck before the new call. Where effactor cannot be sure of that,
+    as in concurrent tasks, it logs a warning before the call.
 
     Checkpoints may be nested, and may run concurrently. If the step has returned, and a `retry`
     repeats it because the workflow has rejected its result, its checkpoints run again, with the
@@ -152,7 +152,7 @@ async def _call_once(
     if outcome is None:
         await work.store_caught_errors()
         await records.confirm()
-        begun_calls.check_new_call(checkpoint_id)
+        await begun_calls.check_new_call(checkpoint_id, (call.args, call.kwargs))
         scope.restart_progress()
         scope.begin_execution()
         try:

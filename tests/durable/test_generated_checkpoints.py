@@ -277,10 +277,8 @@ async def test_a_correct_step_is_never_stopped_on_a_real_engine(engine: Engine) 
 @pytest.mark.search
 @pytest.mark.parametrize("main", MAINS, ids=["function", "handler", "agent"])
 def test_a_correct_step_is_not_stopped_by_a_crash_at_any_point(main: Any) -> None:
-    # The sweep cannot crash a process while one of its threads hands work to the event loop.
-    groups = [each for each in GROUPS if each != "thread"]
     for number in range(scaled(1)):
-        setup = partial(OUTSIDE.reset, f"{SEED}-{MAINS.index(main)}-{number}", 2, groups)
+        setup = partial(OUTSIDE.reset, f"{SEED}-{MAINS.index(main)}-{number}", 2, GROUPS)
         verdict = crash_sweep(
             main(), OUTSIDE.has_paid_each_once, setup=setup, max_downtime=0, cancel=False
         )

@@ -30,7 +30,7 @@ from effactor.programs import checkpoint, step_attempt, step_key
 from effactor.testing import crash_sweep
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Coroutine
+    from collections.abc import Awaitable, Callable, Coroutine, Iterable
 
     from effactor.actors import MiddlewareContext, Next
 
@@ -219,13 +219,20 @@ async def test_a_retry_is_stuck_like_a_repetition_after_a_crash(step: Any) -> No
     assert len(OUTSIDE.paid) == 1
 
 
+async def pay_in_order(invoices: list[int]) -> None:
+    """Book and pay the invoices. The first attempt gets only as far as the first invoice."""
+    for invoice in invoices[: 1 if OUTSIDE.attempt == 1 else None]:
+        await checkpoint("book", int, invoice)
+        await checkpoint("pay", pay, invoice)
+
+
 @simulated
-async def test_another_name_lets_a_stuck_step_make_its_calls_again() -> None:
-    with pytest.raises(RunStuck, match="give the checkpoint another name"):
-        await in_two_lives(pay_with_random_id)
-    OUTSIDE.body = lambda: checkpoint("pay again", pay, 1)
+async def test_a_step_whose_order_varies_in_each_attempt_continues_once_it_is_sorted() -> None:
+    with pytest.raises(RunStuck, match="sort them, and the run continues"):
+        await in_two_lives(lambda: pay_in_order([4 - OUTSIDE.attempt]))
+    OUTSIDE.body = lambda: pay_in_order([1, 2, 3])
     await life(STEP)
-    assert len(OUTSIDE.paid) == 2
+    assert list(OUTSIDE.paid.values()) == [3, 1, 2]
 
 
 # ---------------------------------------------------------------- what cannot be known
@@ -273,6 +280,67 @@ async def test_a_step_that_reaches_its_stored_calls_first_logs_nothing(
 
 
 # ---------------------------------------------------------------- steps that are never stopped
+
+
+async def over_a_set() -> None:
+    await pay_in_order([1, 2] if OUTSIDE.attempt == 1 else [2, 1])
+
+
+async def over_the_unpaid_invoices() -> None:
+    await pay_in_order([each for each in (1, 2) if each not in OUTSIDE.paid.values()])
+
+
+@on_every_engine
+async def test_a_loop_may_have_another_order_in_the_next_process(engine: Engine) -> None:
+    OUTSIDE.reset(over_a_set)
+    async with engine.process(main) as durable:
+        await durable.start(main(), id=engine.id)
+        await until(lambda: OUTSIDE.hangs)
+    await engine.finish(main)
+    assert list(OUTSIDE.paid.values()) == [1, 2]
+
+
+@simulated
+async def test_concurrent_loops_may_each_have_another_order() -> None:
+    async def loop(first: int) -> None:
+        # The loops come to their calls in another order in each attempt.
+        await asyncio.sleep((first // 10 + OUTSIDE.attempt) % 2)
+        await pay_in_order([first, first + 1] if OUTSIDE.attempt == 1 else [first + 1, first])
+        if OUTSIDE.attempt == 1:
+            OUTSIDE.hangs = True
+            await asyncio.sleep(DAY)
+
+    await in_two_lives(lambda: gather_all(checkpoint("loop", loop, each) for each in (10, 20)))
+    assert sorted(OUTSIDE.paid.values()) == [10, 11, 20, 21]
+
+
+async def gather_all(calls: Iterable[Awaitable[object]]) -> None:
+    await asyncio.gather(*calls)
+
+
+@pytest.mark.parametrize("body", [over_a_set, over_the_unpaid_invoices])
+@pytest.mark.parametrize(
+    "step",
+    [
+        STEP,
+        free_ask(virtual(Hanging, "h"), "go", timeout=DAY),
+        free_call(fail_in_first_attempt).refine(BusyError).retry(1),
+        free_ask(Retrying, Task("go")),
+        free_ask(Boss, Task("go")),
+    ],
+    ids=["function", "handler", "retry", "retries", "retries of the sender"],
+)
+@simulated
+async def test_each_kind_of_step_may_begin_with_another_call_after_a_warning(
+    step: Any, body: Body, caplog: pytest.LogCaptureFixture
+) -> None:
+    OUTSIDE.reset(body)
+    caplog.clear()
+    await life(step, seconds=100)
+    await life(step)
+    assert list(OUTSIDE.paid.values()) == [1, 2]
+    assert WARNING in caplog.text
+    assert "ERROR" not in caplog.text
 
 
 async def beside_a_background_task() -> None:

@@ -39,15 +39,18 @@ from effactor import (
 from effactor.actors._ask_tell_stop import Tell
 from effactor.errors import BadToken, Deadlock, Livelock, RunStuck
 from effactor.interpreters import SimulationFailure, Verdict
-from effactor.programs import Again, FailedWith, step_key
+from effactor.programs import Again, FailedWith, checkpoint, step_key
 from effactor.schedules import recurs
 from effactor.testing import crash_sweep
 from effactor_interpreters.durable.performing.performer import Performer
+from effactor_interpreters.testing.crash_sweep.execution import Execution
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from effactor_interpreters.durable.records.steps import DurableStep
+    from effactor_interpreters.testing.crash_sweep.points import PassedPoint
+    from effactor_interpreters.testing.crash_sweep.trials import RunMoment
 
 LEDGER = virtual(Ledger, "ada")
 
@@ -465,3 +468,51 @@ async def test_it_works_inside_of_a_running_loop() -> None:
 def test_it_does_not_import_pytest() -> None:
     code = "from effactor.testing import crash_sweep; import sys; exit('pytest' in sys.modules)"
     subprocess.run([sys.executable, "-c", code], check=True)
+
+
+async def calls_in_two_tasks() -> None:
+    """One task waits in nested coroutines while the other task stores a checkpoint."""
+
+    async def wait() -> None:
+        await asyncio.sleep(1)
+
+    async def wait_and_use_a_thread() -> None:
+        await wait()
+        await asyncio.to_thread(int)
+        await wait()
+
+    await asyncio.gather(wait_and_use_a_thread(), checkpoint("quick", int))
+
+
+@program
+def with_two_tasks() -> Do[None, Any]:
+    yield from free_call(calls_in_two_tasks)
+
+
+def test_a_trial_crashes_at_the_point_that_was_listed(monkeypatch: pytest.MonkeyPatch) -> None:
+    listed: dict[RunMoment, str] = {}
+    crashed: dict[RunMoment, str] = {}
+    on_point = Execution.on_point
+
+    def record(execution: Execution, point: PassedPoint) -> None:
+        if not execution.trial.crashes and not point.is_in_thread:
+            listed[point.moment] = point.text
+        elif not execution.crashes and point.moment == execution.trial.crash:
+            crashed[point.moment] = point.text
+        on_point(execution, point)
+
+    monkeypatch.setattr(Execution, "on_point", record)
+    verdict = crash_sweep(with_two_tasks(), cancel=False, max_downtime=0)
+    assert verdict.ok, verdict
+    assert crashed == listed
+
+
+def test_a_crash_that_falls_on_the_start_of_a_thread_is_an_ordinary_crash() -> None:
+    crashes: list[str] = []
+    for offset in range(2, 7):
+        token = f"crash-3.{offset}-down-0-seed-0"
+        verdict = crash_sweep(with_two_tasks(), lambda: False, token=token)
+        assert str(verdict).startswith("AssertionError: check returned False")
+        assert sys.getprofile() is None
+        crashes.append(str(verdict))
+    assert any("died while a step ran in a thread" in each for each in crashes)

@@ -179,6 +179,10 @@ class RefusedCheckpoints:
         """Return True, because we cannot see the tasks of the step."""
         return True
 
+    def recurs_in_repetition(self, first: CheckpointId) -> bool:
+        """Return True, because no checkpoint begins here."""
+        return True
+
     def warn(self, reason: str) -> None:
         """Do nothing, because no checkpoint begins here."""
 

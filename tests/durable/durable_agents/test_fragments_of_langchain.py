@@ -13,7 +13,7 @@ from fragments import as_function, define, file_of, fragment, ways_of
 from langchain.agents import create_agent
 from langchain.agents.middleware import AgentMiddleware
 from langchain_core.language_models import BaseChatModel
-from langchain_core.messages import AIMessage
+from langchain_core.messages import AIMessage, HumanMessage
 from langchain_core.outputs import ChatGeneration, ChatResult
 from lives import DAY, Engine, as_main
 from waiting import until
@@ -159,6 +159,32 @@ async def test_the_wrong_line_is_stuck_before_it_asks_the_model_again(engine: En
         await in_two_lives(engine, lambda: ask_clerk("30 40", middleware))
     assert list(OUTSIDE.paid.values()) == [30, 40]
     assert OUTSIDE.requests == 2
+
+
+async def test_a_message_that_keeps_its_id_within_each_process_is_stuck_too(engine: Engine) -> None:
+    prompts = {is_first: HumanMessage("30 40") for is_first in (True, False)}
+    clerk = create_agent(Model(), [pay], middleware=[with_model_line(MODEL_LINES.wrong)()])
+    with pytest.raises(RunStuck, match="LangGraph gives messages random ids"):
+        await in_two_lives(engine, lambda: clerk.ainvoke({"messages": [prompts[OUTSIDE.is_first]]}))
+    assert list(OUTSIDE.paid.values()) == [30, 40]
+
+
+async def test_a_stuck_run_pays_again_only_if_its_checkpoint_gets_another_name(
+    engine: Engine, caplog: pytest.LogCaptureFixture
+) -> None:
+    wrong = with_model_line(MODEL_LINES.wrong)
+    with pytest.raises(RunStuck):
+        await in_two_lives(engine, lambda: ask_clerk("30 40", wrong))
+    OUTSIDE.body = lambda: ask_clerk("30 40")
+    caplog.clear()
+    async with engine.process(IN_FUNCTION):
+        await until(lambda: "another name" in caplog.text or len(OUTSIDE.paid) > 2)
+    assert list(OUTSIDE.paid.values()) == [30, 40]
+
+    renamed = with_model_line(MODEL_LINES.right.replace('"model"', '"request"'))
+    OUTSIDE.body = lambda: ask_clerk("30 40", renamed)
+    async with engine.process(IN_FUNCTION):
+        await until(lambda: len(OUTSIDE.paid) == 4)
 
 
 async def test_messages_as_the_argument_of_a_tool_are_stuck_too(engine: Engine) -> None:

@@ -5,7 +5,9 @@ happen one after the other, as if they were made by the step itself.
 
 This module reads asyncio's private `Task._fut_waiter` and `_GatheringFuture._children`. Without
 them, every other task counts as concurrent, so a repeated step gets a warning instead of becoming
-stuck. They can go once every supported Python has a public way to see what a task is waiting for:
+stuck. That does not justify an error, so we have no `PrivateNames` for them, only a test that runs
+on the newest Python. They can go once every supported Python has a public way to see what a task is
+waiting for:
 https://github.com/python/cpython/blob/v3.11.17/Lib/asyncio/tasks.py
 """
 

@@ -61,6 +61,10 @@ _RETRY_PAUSE: Final = 1.0  # How many seconds we wait before retrying after the 
 _SHOWN_NAMES: Final = 5
 
 
+class RepeatStep(Exception):
+    """Tells the `Performer` to repeat a step at once, to see whether its arguments are random."""
+
+
 class CheckpointTable(Protocol):
     """Storage for the checkpoints of one run. Each engine has an implementation.
 
@@ -152,6 +156,9 @@ class StepCheckpoints:
         # The paths of the checkpoints that had no stored outcome, so that their function had to
         # run.
         self._called: set[str] = set()
+        # The paths of the checkpoints for which we have repeated the step, by their `work`,
+        # `within` and `name`.
+        self._first_paths: dict[tuple[str, str, str], str] = {}
 
     @property
     def attempt(self) -> int:
@@ -289,6 +296,25 @@ class StepCheckpoints:
     def has_concurrent_tasks(self, execution: ScopeExecution) -> bool:
         """Return whether the code of *execution* has unfinished tasks that it does not await."""
         return has_concurrent_tasks(execution, self._task)
+
+    def recurs_in_repetition(self, first: CheckpointId) -> bool:
+        """Return whether *first* is also the first checkpoint of its name in a repetition.
+
+        The first time, this method aborts the step, which is repeated at once and asks again.
+        """
+        place = (first.work, first.within, first.name)
+        if place not in self._first_paths:
+            self._first_paths[place] = first.path
+            self._stop(RepeatStep())
+        return self._first_paths[place] == first.path
+
+    def for_repetition(self) -> StepCheckpoints:
+        """Return the checkpoints for the next execution of the step, after a `RepeatStep`."""
+        repeated = StepCheckpoints(
+            self.step, self._table, self.values, self._system, self.journal, self._progress
+        )
+        repeated._first_paths = self._first_paths
+        return repeated
 
     def warn(self, reason: str) -> None:
         """Log a warning that the step may be repeating a call, with *reason*."""

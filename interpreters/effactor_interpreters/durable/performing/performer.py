@@ -30,7 +30,7 @@ from effactor.programs._step_keys import (
 )
 from effactor.programs._structure import is_program
 from effactor.topics._errors import Undecodable, Unencodable
-from effactor_interpreters.durable.performing.checkpoints import StepCheckpoints
+from effactor_interpreters.durable.performing.checkpoints import RepeatStep, StepCheckpoints
 from effactor_interpreters.durable.performing.metrics import run_metrics_of
 from effactor_interpreters.durable.performing.traces import continued_with_links
 from effactor_interpreters.durable.records.step_errors import OutcomeUnstorable, StepStuck
@@ -132,12 +132,24 @@ class Performer:
         try:
             with self._values.naming_shared():
                 with run_metrics_of(self._system).measuring(step.operation) as measured:
-                    outcome = await self._exit_of(step, checkpoints)
+                    while (outcome := await self._exit_unless_repeated(checkpoints)) is None:
+                        checkpoints = checkpoints.for_repetition()
                     measured.outcome = outcome
                 return self._encoded(step, outcome, checkpoints)
         except OutcomeUnstorable as stuck:
             self._unstorable[step.key] = str(stuck)
             raise
+
+    async def _exit_unless_repeated(self, checkpoints: StepCheckpoints) -> Exit[Any, Any] | None:
+        """Perform the step of *checkpoints*. Return None if they ask for a repetition."""
+        try:
+            return await self._exit_of(checkpoints.step, checkpoints)
+        except RepeatStep:
+            # The engine may have cancelled the step while we were aborting it.
+            task = asyncio.current_task()
+            if task is not None and task.cancelling():
+                raise asyncio.CancelledError from None
+            return None
 
     async def _exit_of(self, step: DurableStep, checkpoints: StepCheckpoints) -> Exit[Any, Any]:
         if self._system.closing:

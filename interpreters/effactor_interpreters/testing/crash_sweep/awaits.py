@@ -3,6 +3,9 @@
 A real call to a service suspends its caller, but its fake is often an `async def` that never waits.
 The event loop cannot see such an await, so this is a hook of `sys.setprofile`. It reports three
 things: that a coroutine is entered, that it is suspended, and that it has returned to its caller.
+
+Invariant: the reports do not depend on when the hook was installed. A trial that crashes installs
+it later than the trial that has listed the crash points, and must number them in the same way.
 """
 
 from __future__ import annotations
@@ -27,6 +30,9 @@ if TYPE_CHECKING:
 # https://github.com/python/cpython/blob/051bfbbdc036546725909c18c04db0468347d522/Python/legacy_tracing.c
 _SUSPENDED: Final = frozenset({opmap["YIELD_VALUE"], opmap["RESUME"]})
 _RETURNED: Final = frozenset(opmap[name] for name in opmap if name.startswith("RETURN_"))
+# The lowest two bits of the argument of `RESUME` are zero at the start of a function:
+# https://docs.python.org/3/library/dis.html#opcode-RESUME
+_RESUME_LOCATION: Final = 0b11
 
 
 @final
@@ -37,7 +43,6 @@ class AwaitWatcher:
         """*on_point* is called with a description whenever a coroutine is entered or returns."""
         self._on_point = on_point
         self._suspension = ""
-        self._started: set[FrameType] = set()
 
     def take_suspension(self) -> str:
         """Return where a coroutine was first suspended since the last call, or ""."""
@@ -50,8 +55,7 @@ class AwaitWatcher:
         code = frame.f_code
         if not code.co_flags & CO_COROUTINE or not is_user_file(code.co_filename):
             return
-        if event == "call" and frame not in self._started:
-            self._started.add(frame)
+        if event == "call" and _is_at_start(frame):
             self._entered(frame)
         elif event == "return":
             instruction = code.co_code[frame.f_lasti]
@@ -59,7 +63,6 @@ class AwaitWatcher:
                 waits = f"while {code.co_name} waited at {line_of(frame)}"
                 self._suspension = self._suspension or waits
             elif instruction in _RETURNED:
-                self._started.discard(frame)
                 self._on_return(frame)
 
     def _entered(self, frame: FrameType) -> None:
@@ -77,3 +80,9 @@ class AwaitWatcher:
         # transaction next, and the sweep already tries a crash before each transaction.
         elif not caller.f_code.co_filename.startswith(OWN_FOLDERS):
             self._on_point(f"when {callee} had returned to {line_of(caller)}")
+
+
+def _is_at_start(frame: FrameType) -> bool:
+    """Return whether a "call" event is the start of a coroutine, and not the end of a wait."""
+    instruction, argument = frame.f_code.co_code[frame.f_lasti : frame.f_lasti + 2]
+    return instruction == opmap["RESUME"] and not argument & _RESUME_LOCATION

@@ -19,6 +19,7 @@ import asyncio
 import math
 from contextlib import suppress
 from contextvars import copy_context
+from functools import partial
 from random import Random
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, NoReturn, TypeVar, final
 
@@ -37,6 +38,7 @@ from effactor_interpreters.runtime.system.actor_system import ActorSystem, syste
 from effactor_interpreters.runtime.system.current_system import enter_system
 from effactor_interpreters.simulation.reports.explain import SWEEP
 from effactor_interpreters.simulation.reports.observed_steps import ProcessDeath
+from effactor_interpreters.simulation.sandbox.threads.calls import ThreadWait
 from effactor_interpreters.simulation.scenario import server_setup
 from effactor_interpreters.simulation.scenario.run import run_in
 from effactor_interpreters.simulation.scenario.simulation import run_as_new_test
@@ -306,6 +308,15 @@ class Execution:
         world.participants.clients.forget_steps()
         self._run_process()
 
+    def _crash_from_thread(self, text: str) -> None:
+        """Suspend this thread for good, and crash in the loop's thread, which runs the simulation.
+
+        We plan no crash in a thread. But a step may take another path than in the trial that has
+        listed the crash points, for example because it fills a cache.
+        """
+        self._world.threads.send(partial(self._crash, text))
+        self._world.threads.wait(ThreadWait("the crash of its process", lambda: False))
+
     def _draw_delay(self) -> float:
         if self._subject.client is None:
             return 0.0
@@ -463,7 +474,10 @@ class Execution:
                 # The last trace entry is a database request that was about to be sent. Remove it,
                 # because the process crashes before the database receives it.
                 self._world.record.entries.pop()
-            self._crash(point.text)
+            if point.is_in_thread:
+                self._crash_from_thread(point.text)
+            else:
+                self._crash(point.text)
         if self.counter.is_listing:
             withheld = self._sender.withheld
             lack = f" without the signal {withheld[0].name}" if self._lacks_signal() else ""

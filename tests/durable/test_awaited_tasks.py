@@ -1,0 +1,93 @@
+"""On a real event loop, we can see what a step waits for, and whether it has other tasks.
+
+That needs private names of asyncio, so the gate also runs this file on the newest Python.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from typing import TYPE_CHECKING, Any
+
+import pytest
+
+from effactor import Actor, ActorSystem
+from effactor.programs._step_keys import KeyedWork, KeyScope, ScopeExecution
+from effactor_interpreters.durable.performing.awaited_tasks import (
+    has_concurrent_tasks,
+    waits_only_for,
+)
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable, Coroutine
+
+    Call = Coroutine[Any, Any, bool]
+    Way = Callable[[Call], Awaitable[object]]
+
+
+async def directly(call: Call) -> object:
+    return await call
+
+
+async def in_a_task(call: Call) -> object:
+    return await asyncio.create_task(call)
+
+
+async def in_a_chain(call: Call) -> object:
+    [result] = await asyncio.gather(in_a_task(call))
+    return result
+
+
+async def beside_another_task(call: Call) -> object:
+    result, _ = await asyncio.gather(call, asyncio.sleep(0))
+    return result
+
+
+async def through_wait(call: Call) -> object:
+    task = asyncio.create_task(call)
+    await asyncio.wait([task])
+    return task.result()
+
+
+async def is_the_only_wait(way: Way) -> object:
+    waiter = asyncio.current_task()
+
+    async def call() -> bool:
+        return waits_only_for(waiter, asyncio.current_task())
+
+    return await way(call())
+
+
+class Asker(Actor[Any]):
+    async def on_receive(self, message: Way) -> object:
+        return await is_the_only_wait(message)
+
+
+@pytest.mark.parametrize("way", [directly, in_a_task, in_a_chain])
+async def test_a_task_or_an_actor_is_seen_to_wait_for_one_call(way: Way) -> None:
+    assert await is_the_only_wait(way) is True
+    async with ActorSystem() as system:
+        asker = await system.spawn(Asker, "asker")
+        assert await asker.ask(way) is True
+
+
+@pytest.mark.parametrize("way", [beside_another_task, through_wait])
+async def test_any_other_wait_may_be_for_several_calls(way: Way) -> None:
+    assert await is_the_only_wait(way) is False
+
+
+async def test_only_a_task_that_the_step_has_started_and_does_not_await_is_concurrent() -> None:
+    execution = ScopeExecution(asyncio.current_task())
+    scope = KeyScope(KeyedWork("key", str, None), execution=execution)
+    release = asyncio.Event()
+
+    async def call() -> bool:
+        return has_concurrent_tasks(execution, None)
+
+    unrelated = asyncio.create_task(release.wait())
+    with scope.entered():
+        assert await in_a_chain(call()) is False
+        with scope.inner("nested").entered():
+            own = asyncio.create_task(release.wait())
+        assert await in_a_chain(call()) is True
+    release.set()
+    await asyncio.gather(unrelated, own)
