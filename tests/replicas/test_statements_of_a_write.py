@@ -6,7 +6,8 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 from lease_rows import store_of
-from replicas.copies import ADA, on_each_store
+from lives import DAY
+from replicas.copies import ADA, every, on_each_store
 
 from effactor import SendOptions
 from effactor_interpreters.storage.sqlite import SqliteDatabase
@@ -18,7 +19,9 @@ if TYPE_CHECKING:
     from effactor_interpreters.storage.transactions import Statement, Transaction
 
 
-async def statements_of_ask(system: ActorSystem, options: SendOptions | None) -> list[str]:
+async def statements_of_ask(
+    system: ActorSystem, message: object, options: SendOptions | None = None
+) -> list[str]:
     """Return the statements that name the actor, which leaves out the polls and the renewals."""
     statements: list[Statement] = []
 
@@ -41,7 +44,7 @@ async def statements_of_ask(system: ActorSystem, options: SendOptions | None) ->
     with pytest.MonkeyPatch.context() as patch:
         for method in ("read", "write", "write_unflushed"):
             patch.setattr(database, method, recording(getattr(database, method)))
-        await system.ask(ADA, "line", options=options)
+        await system.ask(ADA, message, options=options)
     return [statement.sql for statement in statements if "diary/ada" in statement.values]
 
 
@@ -53,6 +56,14 @@ async def test_a_lone_write_takes_the_lease_and_saves_and_does_nothing_else(
     await second.ask(ADA, "starts the second copy")
     # Only Postgres can save the state and the reply in one statement.
     count = 3 if isinstance(store_of(first).database, SqliteDatabase) else 2
-    assert len(await statements_of_ask(first, None)) == count
+    assert len(await statements_of_ask(first, "line")) == count
     # A message with an id also looks for its earlier reply.
-    assert len(await statements_of_ask(second, SendOptions(id="one"))) == count + 1
+    assert len(await statements_of_ask(second, "line", SendOptions(id="one"))) == count + 1
+
+
+@on_each_store
+async def test_setting_an_equal_periodic_timer_again_takes_two_more_statements(
+    first: ActorSystem, _second: ActorSystem
+) -> None:
+    await first.ask(ADA, every(DAY))
+    assert len(await statements_of_ask(first, every(DAY))) == 3 + 2

@@ -58,7 +58,7 @@ _REFRESH_CHANNEL: Final = """
     UPDATE effactor_channels SET needs = $3 WHERE sender = $1 AND receiver = $2
 """
 _READ_EQUAL_ENTRY: Final = """
-    SELECT body FROM effactor_outbox
+    SELECT needs, body FROM effactor_outbox
     WHERE sender = $1 AND receiver = $2 AND state <> 'set_aside' AND {POSITION}(id, $3) = 1
 """
 _REFRESH_ENTRY: Final = """
@@ -153,12 +153,13 @@ def apply(actor: str, version: int, change: TimerChange, now: float) -> Transact
     if change.id.schedule:
         # An equal periodic timer keeps its schedule, or daily deploys would put off a weekly job.
         # It keeps its seed too, so that its ticks send the same ids after a restore.
-        # We still store it again, because it may outlive the old names of its classes.
+        # We still store it again if it differs, because it may outlive the old names of classes.
         any_tick = change.id._replace(tick="").text
         yield from execute(_REFRESH_CHANNEL, *channel, change.needs)
-        for [old_body] in (yield from execute(_READ_EQUAL_ENTRY, *channel, any_tick)):
+        for old_needs, old_body in (yield from execute(_READ_EQUAL_ENTRY, *channel, any_tick)):
             body = with_seed_of(old_body, change.body)
-            yield from execute(_REFRESH_ENTRY, *channel, change.needs, body)
+            if (change.needs, body) != (old_needs, old_body):
+                yield from execute(_REFRESH_ENTRY, *channel, change.needs, body)
             return
     [[due]] = yield from execute(_SET_CHANNEL, *channel, change.needs, now, change.due - now)
     yield from execute(_DELETE_ENTRY, *channel)
