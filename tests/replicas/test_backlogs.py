@@ -13,7 +13,9 @@ from replicas.copies import ADA, Diary, clock, on_each_store, once, read, replic
 from waiting import eventually, until
 
 from effactor import Actor, ActorSystem, virtual
+from effactor.actors import stash
 from effactor.interpreters import Simulation, simulate
+from effactor.topics import topic
 from effactor_interpreters.runtime.outbox import limits, relay
 from effactor_interpreters.runtime.outbox.relays import outbox_of
 from effactor_interpreters.runtime.system.actor_system import system_of
@@ -36,6 +38,22 @@ class Mailer(Actor[str]):
         self.sent[message] += 1
 
     async def transport(self, mail: str) -> None: ...
+
+
+class Gate(Actor[str]):
+    """It stashes each message until it gets "open"."""
+
+    def __init__(self) -> None:
+        self.is_open = False
+
+    def on_receive(self, message: str) -> Any:
+        if message == "open":
+            self.is_open = True
+            self.context.unstash_all()
+        elif not self.is_open:
+            return stash()
+        Mailer.sent[message] += 1
+        return None
 
 
 @pytest.fixture(autouse=True)
@@ -193,6 +211,66 @@ def test_senders_with_long_queues_take_turns_and_each_keeps_its_order() -> None:
         for sender in range(8):
             own = [mail for mail in mails if mail.startswith(f"one {sender}")]
             assert own == sorted(own)
+
+    in_virtual_time(scenario)
+
+
+@on_each_store
+async def test_stashed_messages_leave_room_for_the_message_that_they_wait_for(
+    first: ActorSystem, second: ActorSystem
+) -> None:
+    Mailer.sent.clear()
+    await second.shutdown()  # it would have a gate of its own
+    for text in [*map(str, range(SENDERS)), "open"]:
+        await first.ask(virtual(Diary, text), lambda _, it=text: virtual(Gate, "one").tell(it))
+    await until_delivered(first)
+    assert Mailer.sent.total() == len(Mailer.sent) == SENDERS + 1
+
+
+def test_a_quick_receiver_gets_all_of_a_senders_messages_while_many_of_its_class_hang() -> None:
+    async def scenario() -> None:
+        is_up = asyncio.Event()
+        use_transport(lambda mail: is_up.wait() if "slow" in mail else asyncio.sleep(0.1))
+        async with replicas(1) as [system]:
+            for number in range(SENDERS):
+                await send(system, number, f"slow {number}")
+            for number in range(3):
+                await send(system, "one", "quick", number)
+            await asyncio.sleep(1)
+            sent = list(Mailer.sent)
+            is_up.set()
+        assert sent == ["quick 0", "quick 1", "quick 2"]
+
+    in_virtual_time(scenario)
+
+
+def test_receivers_with_long_queues_make_way_for_the_backlog_of_another() -> None:
+    async def scenario() -> None:
+        use_transport(lambda mail: asyncio.sleep(1 if "slow" in mail else 0))
+        async with replicas(1) as [system]:
+            for number in range(8):
+                await send(system, number, f"slow {number}", *range(50))
+            await asyncio.gather(*(send(system, f"to {n}", "quick") for n in range(SENDERS)))
+            await asyncio.sleep(10)
+            assert sum("quick" in mail for mail in Mailer.sent) == SENDERS
+
+    in_virtual_time(scenario)
+
+
+def test_a_burst_for_a_broker_in_memory_stays_with_the_subscribers_of_its_process() -> None:
+    async def scenario() -> None:
+        news = topic("news", int)
+        async with replicas(2) as [_, system], system.messages(news) as messages:
+
+            async def publish(number: int) -> None:
+                await system.ask(
+                    virtual(Diary, str(number)), lambda _: system.publish(news, number)
+                )
+
+            await asyncio.gather(*map(publish, range(SENDERS)))
+            async with asyncio.timeout(60):
+                heard = [await anext(aiter(messages)) for _ in range(SENDERS)]
+        assert sorted(heard) == list(range(SENDERS))
 
     in_virtual_time(scenario)
 

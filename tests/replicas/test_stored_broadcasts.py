@@ -50,6 +50,11 @@ async def leave_entry(store: str, broker: Any, published: Topic[Any], *messages:
             await system.ask(ADA, publish)
 
 
+async def query_store(sql: str, *values: object) -> list[tuple[Any, ...]]:
+    async with ActorSystem(store=SERVER) as system:
+        return await query(system, sql, *values)
+
+
 async def publish_for_another_process(store: str, broker: Any, watcher: ActorSystem) -> None:
     async with watcher, watcher.messages(room("lobby")) as bids:
         await leave_entry(store, broker, room("lobby"), BID)
@@ -107,6 +112,30 @@ async def test_the_dead_letter_of_an_encoded_message_shows_only_its_type() -> No
             await asyncio.sleep(600)
             [dead_letter] = system.dead_letters
     assert (dead_letter.message, dead_letter.target) == ("<an encoded the bid>", "rooms.lobby")
+
+
+@simulated
+async def test_a_message_of_almost_one_mebibyte_is_stored() -> None:
+    texts = topic("texts", str)
+    text = "x" * (2**20 - 1000)
+    async with ActorSystem(broker=SERVER) as watcher, watcher.messages(texts) as messages:
+        await leave_entry(SERVER, SERVER, texts, text)
+        assert await query_store("SELECT count(*) FROM effactor_outbox") == [(1,)]
+        async with ActorSystem(store=SERVER, broker=SERVER):
+            assert await anext(aiter(messages)) == text
+
+
+@simulated
+async def test_an_entry_that_needs_the_declaration_of_its_topic_waits_for_its_release(
+    caplog: pytest.LogCaptureFixture,
+) -> None:
+    await leave_entry(SERVER, SERVER, room("lobby"), BID)
+    needs = '["topic", "rooms.lobby", "shop:Room", ""]'
+    await query_store("UPDATE effactor_channels SET needs = $1, expires = 0", needs)
+    async with ActorSystem(store=SERVER, broker=SERVER) as system:
+        await asyncio.sleep(60)
+        assert await query(system, "SELECT state FROM effactor_outbox") == [("waiting",)]
+    assert "with the release of effactor that has stored them" in caplog.text
 
 
 def test_topics_of_one_type_share_their_codec() -> None:

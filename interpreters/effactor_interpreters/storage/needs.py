@@ -54,6 +54,9 @@ class Need(NamedTuple):
 
     def way_out(self) -> str:
         """Return advice that tells the user how to provide the missing actor, broker or program."""
+        other_release = "start a process with the release of effactor that has stored them"
+        if self.kind == "topic" and self.class_name:
+            return other_release  # `name` is a topic, whose codec the entries still need
         cls = re.split("[.:]", self.class_name)[-1] or "TheClass"
         where = " in its parent's on_started" if self.name.startswith(ROOT) else ""
         return {
@@ -65,7 +68,7 @@ class Need(NamedTuple):
             ),
             "topic": f"start a system with the broker= that the publisher had ({self.name})",
             "program": f"enter a Durable with the program {self.name}",
-        }.get(self.kind, "start a process with the later release of effactor that has stored them")
+        }.get(self.kind, other_release)
 
 
 def is_need(stored: object) -> bool:

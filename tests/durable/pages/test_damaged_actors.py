@@ -16,12 +16,13 @@ from lease_rows import query, store_of
 from lives import DAY, engine_of, outsider
 from replicas.copies import Diary, once, read, replicas, until_delivered
 from ui_clients import mounted
-from waiting import until
+from waiting import TIMEOUT, until
 from wrong_values import wrong_values
 
 from effactor import ActorSystem, SendOptions, virtual
 from effactor.cli._main import main
 from effactor.interpreters import simulate
+from effactor.topics._errors import Undecodable
 from effactor_interpreters.runtime.outbox.receivers import Receivers
 from effactor_interpreters.runtime.outbox.relays import outbox_of
 from effactor_interpreters.runtime.system.actor_system import system_of
@@ -37,6 +38,7 @@ pytestmark = pytest.mark.process
 
 DAMAGED: Final = virtual(Diary, "damaged")
 HEALTHY: Final = virtual(Diary, "healthy")
+IDLE: Final = virtual(Diary, "idle")
 INBOX: Final = virtual(Diary, "inbox")
 ALL_LINES: Final = {"first", "second", "of another sender", "alarm", "later alarm", "healthy alarm"}
 
@@ -105,7 +107,7 @@ def tables() -> dict[str, Table]:
 
     async def scenario() -> dict[str, Table]:
         async with replicas(1) as [system]:
-            await system.ask(virtual(Diary, "idle"), "line", options=SendOptions(id="line"))
+            await system.ask(IDLE, "line", options=SendOptions(id="line"))
             await system.ask(DAMAGED, once(DAY, "alarm", "alarm"))
             await system.ask(DAMAGED, once(2 * DAY, "later alarm", "later"))
             await system.ask(HEALTHY, once(3 * DAY, "healthy alarm", "alarm"))
@@ -128,8 +130,6 @@ def damages(where: str) -> list[Damage]:
         for column in tables()[target.table].columns
         for value in wrong_values(where, column.type)
         if not (value == "NULL" and column.key_position and "://" in where)  # Postgres refuses it
-        # Any text there makes it the timer of another actor, so ours rightly ignores its message.
-        if (name, column.name) != ("timer", "sender") or not value.startswith("'")
     ]
 
 
@@ -167,10 +167,10 @@ async def deliver(where: str, lines_at_risk: Sequence[str]) -> list[str]:
             return is_held_back and missing <= set(lines_at_risk) and len(missing) == len(listed)
 
         await until(is_settled)
-        # Using the damaged actor may fail, or wait for a lease that never ends.
-        options = SendOptions(id="line")
-        with suppress(Exception):
-            await system.ask(virtual(Diary, "idle"), "line", timeout=0.05, options=options)
+        # If its state or its reply is lost, the actor says so. Other damage does not stop it.
+        with suppress(Undecodable):
+            await system.ask(IDLE, "line", timeout=TIMEOUT, options=SendOptions(id="line"))
+            await system.ask(IDLE, "another line", timeout=TIMEOUT)
         await system.ask(HEALTHY, lambda _: None, options=SendOptions(id="another write"))
         ids = await system.persistent_ids(Diary)
         assert "healthy" in ids
@@ -237,8 +237,12 @@ EXPECTED: Final = {
     Damage("message", "attempts", "NULL"): "retry",
     Damage("message", "state", "'x'"): "retry",
     Damage("timer", "at", "NULL"): "discard",
+    Damage("timer", "sender", "'x'"): "discard",
     Damage("timer", "id", f"'{'x' * 2000}'"): "discard",
     Damage("actor", "version", "NULL"): "nothing",
+    Damage("actor", "version", str(2**63 - 1)): "nothing",
+    Damage("actor", "holder", "NULL"): "nothing",
+    Damage("actor", "state", "'x'"): "nothing",
     Damage("actor", "whole_id", "'x'"): "nothing",
     Damage("reply", "body", "'x'"): "nothing",
 }
@@ -309,5 +313,44 @@ def test_a_damaged_length_fails_no_commit_of_the_sender(where: str) -> None:
                 await system.ask(DAMAGED, tells("second"))
             await until_delivered(system)
             assert await system.ask(INBOX, read) == ["first", "second"]
+
+    asyncio.run(scenario())
+
+
+@pytest.mark.parametrize("expires", ["NULL", "1e300"])
+def test_a_lease_with_a_damaged_end_is_taken_over(where: str, expires: str) -> None:
+    async def scenario() -> None:
+        async with replicas(1, where) as [system]:
+            await system.ask(DAMAGED, "first")
+            await query(system, f"UPDATE effactor_actors SET holder = 'x', expires = {expires}")  # noqa: S608
+            assert await system.ask(DAMAGED, "second", timeout=TIMEOUT) == ["first", "second"]
+
+    asyncio.run(scenario())
+
+
+def test_an_actor_with_a_damaged_version_still_tells_in_order(where: str) -> None:
+    async def scenario() -> None:
+        async with replicas(1, where) as [system]:
+            await system.ask(DAMAGED, "a line that raises the version")
+            with mock.patch.object(Receivers, "send", side_effect=ConnectionError):
+                await system.ask(DAMAGED, tells("first"))
+                await query(system, "UPDATE effactor_actors SET version = NULL")
+                await system.ask(DAMAGED, tells("second"))
+            await until_delivered(system)
+            assert await system.ask(INBOX, read) == ["first", "second"]
+
+    asyncio.run(scenario())
+
+
+def test_an_actor_with_a_damaged_state_says_so_and_can_be_deleted(where: str) -> None:
+    async def scenario() -> None:
+        async with replicas(1, where) as [system]:
+            await system.ask(DAMAGED, "first")
+            await query(system, "UPDATE effactor_actors SET state = 'x'")
+        async with replicas(1, where) as [system]:
+            with pytest.raises(Undecodable):
+                await system.ask(DAMAGED, "second", timeout=TIMEOUT)
+            await system.delete_state(DAMAGED)
+            assert await system.ask(DAMAGED, "third", timeout=TIMEOUT) == ["third"]
 
     asyncio.run(scenario())

@@ -12,14 +12,22 @@ does not apply to our own commits, because their receivers are in memory already
 A claim takes a whole batch, so it can exceed a limit by that much. That keeps claims rare. It also
 lets a backlog go first, because a new channel begins only below the limit.
 
+Two kinds of channels do not count:
+
+* A channel whose message the receiver has stashed. The message that ends the stashing might
+  otherwise wait in the backlog for ever.
+* A channel to a broker in memory. From a backlog, another process could claim it, and our
+  subscribers would never get its messages.
+
 Rejected: one limit for the whole relay, or for each `Need`. A slow receiver fills it, and then
 holds up all others, or all others of its class.
 """
 
 from __future__ import annotations
 
-from collections import Counter
 from typing import TYPE_CHECKING, Final, NamedTuple, final
+
+from effactor.topics._broker import BrokerBackend
 
 if TYPE_CHECKING:
     from effactor_interpreters.storage.needs import Need
@@ -44,27 +52,41 @@ def _receiver_of(need: Need, channel: HeldChannel) -> str:
     return channel.sender if need.timer else channel.receiver
 
 
+def _key_of(channel: HeldChannel) -> str:
+    """Identify a delivery. A channel can be claimed again before its last delivery has ended."""
+    return f"{channel.holder} {channel.sender} {channel.receiver}"
+
+
 @final
 class DeliveryLimits:
     """Counts the channels that a relay is delivering, by group and by receiver."""
 
     def __init__(self) -> None:
-        self._groups: dict[_Group, Counter[str]] = {}
+        self._groups: dict[_Group, dict[str, set[str]]] = {}
 
-    def _receivers(self, need: Need) -> Counter[str]:
-        return self._groups.get(_Group.of(need)) or Counter()
+    def _receivers(self, need: Need) -> dict[str, set[str]]:
+        return self._groups.get(_Group.of(need), {})
+
+    def _count(self, need: Need, receiver: str) -> int:
+        return len(self._receivers(need).get(receiver, ()))
 
     def add(self, need: Need, channel: HeldChannel) -> None:
         """Count a channel whose delivery begins."""
-        self._groups.setdefault(_Group.of(need), Counter())[_receiver_of(need, channel)] += 1
+        if need.kind == "topic" and need.name == BrokerBackend.messaging_system:
+            return  # the broker is in memory
+        receivers = self._groups.setdefault(_Group.of(need), {})
+        receivers.setdefault(_receiver_of(need, channel), set()).add(_key_of(channel))
 
     def remove(self, need: Need, channel: HeldChannel) -> bool:
-        """Stop counting a channel. Return whether that allows a claim which was not allowed."""
+        """Stop counting a channel, if we do. Return whether that has made room for a claim."""
         receivers = self._receivers(need)
         receiver = _receiver_of(need, channel)
-        receivers[receiver] -= 1
-        if receivers[receiver]:
-            return receivers[receiver] == MAX_CHANNELS_OF_RECEIVER
+        channels = receivers.get(receiver, set())
+        if _key_of(channel) not in channels:
+            return False
+        channels.remove(_key_of(channel))
+        if channels:
+            return len(channels) == MAX_CHANNELS_OF_RECEIVER
         del receivers[receiver]
         return len(receivers) == MAX_RECEIVERS_OF_GROUP - 1
 
@@ -72,7 +94,7 @@ class DeliveryLimits:
         """Return whether we deliver a channel that we hold, or else move it to its backlog."""
         if need.backlog_of or need.timer:
             return True
-        return self._receivers(need)[channel.receiver] < MAX_CHANNELS_OF_RECEIVER
+        return self._count(need, channel.receiver) < MAX_CHANNELS_OF_RECEIVER
 
     def may_claim(self, need: Need) -> bool:
         """Return whether there is room for more channels with this *need*."""
@@ -82,7 +104,7 @@ class DeliveryLimits:
 
     def is_receiver_full(self, need: Need, receiver: str) -> bool:
         """Return whether a backlog of this receiver would have to wait."""
-        return self._receivers(need)[receiver] > MAX_CHANNELS_OF_RECEIVER
+        return self._count(need, receiver) > MAX_CHANNELS_OF_RECEIVER
 
     def is_group_full(self, need: Need) -> bool:
         """Return whether a further receiver of this group would have to wait for a claim."""

@@ -10,6 +10,7 @@ cannot lead to another receiver than the need, which is all that a process has a
 
 from __future__ import annotations
 
+import asyncio
 import json
 import math
 import sys
@@ -33,7 +34,7 @@ from effactor.topics._topic import Topic
 from effactor_interpreters.runtime.actors.finding import no_actor_error, receiver
 from effactor_interpreters.runtime.actors.virtual_actors import activations_of
 from effactor_interpreters.runtime.persistence.encoding import encoding_of
-from effactor_interpreters.runtime.persistence.persistent_classes import is_stable
+from effactor_interpreters.runtime.persistence.persistent_classes import is_stable, stored_name
 from effactor_interpreters.runtime.state.dead_letters import LATE
 from effactor_interpreters.runtime.topics.subscriptions import StoredPublisher
 from effactor_interpreters.runtime.topics.system_topics import Topics, topics_of
@@ -43,6 +44,7 @@ from effactor_interpreters.storage.needs import Need
 from effactor_interpreters.storage.outbox import NewEntry, describe_damage
 from effactor_interpreters.storage.records import R, record_from
 from effactor_interpreters.storage.timers import NewTimer, TimerId
+from effactor_interpreters.storage.values.vocabulary import MAX_BYTES
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Sequence
@@ -57,6 +59,7 @@ if TYPE_CHECKING:
 
 _CODEC: Final = Codec()
 _STORED_OPTIONS: Final = ("id", "correlation_id", "priority", "cancellation")
+_MAX_ENCODED_BYTES: Final = 2 * MAX_BYTES  # an encoded message is stored as Base64, a third larger
 
 
 class StartEncoder(Protocol):
@@ -88,11 +91,11 @@ class RunStarter(Protocol):
         """Start a run, unless a run with this id exists. Return once the run is stored."""
 
 
-class DamagedBody(Exception):
-    """The body of an entry is not what any release stores, so a further attempt is pointless."""
+class DamagedEntry(Exception):
+    """A column of an entry is not what any release stores, so a further attempt is pointless."""
 
-    def __init__(self) -> None:
-        super().__init__(describe_damage("body"))
+    def __init__(self, column: str) -> None:
+        super().__init__(describe_damage(column))
 
 
 def _is_json(text: str) -> bool:
@@ -167,10 +170,12 @@ class Receivers:
 
     Attributes:
         starters: The open `Durable`s.
+        waiting_tasks: The tasks that wait for a handler, by the actor's path and the message's id.
     """
 
     def __init__(self, system: System) -> None:
         self.starters: list[RunStarter] = []
+        self.waiting_tasks: dict[tuple[str, str | None], asyncio.Task[None] | None] = {}
         self._system = system
         # For each program name, the encoder for requests to start a run of that program.
         self._encoders: dict[str, StartEncoder] = {}
@@ -265,7 +270,8 @@ class Receivers:
         publish = _StoredPublish(
             message, key, skipped, topic.name, topic.partitions, topic.compact, topic.external
         )
-        return self._entry(need, f"topic {topic.name}", entry_id, publish)
+        max_bytes = _MAX_ENCODED_BYTES if type(message) is Encoded else MAX_BYTES
+        return self._entry(need, f"topic {topic.name}", entry_id, publish, max_bytes)
 
     def add_programs(self, programs: StartEncoder) -> None:
         """Register the programs of a `Durable`, which need not be open."""
@@ -289,9 +295,14 @@ class Receivers:
         return self._entry(Need("program", encoded[0]), f"program {name}", run, start)
 
     def _entry(
-        self, need: Need, receiver_name: str, entry_id: str, parts: Sequence[object]
+        self,
+        need: Need,
+        receiver_name: str,
+        entry_id: str,
+        parts: Sequence[object],
+        max_bytes: int = MAX_BYTES,
     ) -> NewEntry:
-        body = encoding_of(self._system).values_of_actors.dumps(list(parts))
+        body = encoding_of(self._system).values_of_actors.dumps(list(parts), max_bytes=max_bytes)
         return NewEntry(receiver_name, need.text, entry_id, body)
 
     # ------------------------------------------------------------ finding receivers
@@ -369,12 +380,27 @@ class Receivers:
             tell = self._decode(_StoredTell, body)
             await self._tell(need, tell, None if tell.expires is None else tell.expires - now)
 
-    async def send_timer(self, need: Need, entry: OutboxEntry) -> float | None:
+    async def send_timer(self, need: Need, sender: str, entry: OutboxEntry) -> float | None:
         """Like `send`, for a timer. Return its interval in seconds, or None if it rings once."""
         timer = self._decode(_StoredTimer, entry.body)
+        if not _is_path_for(need, timer.path):
+            raise DamagedEntry("body")
+        if self._stored_key(need, timer.path) not in {sender, None}:
+            # The actor would not find the timer among its own, and would ignore its message.
+            raise DamagedEntry("sender")
         options = timer.options | {"id": entry.id}
         await self._tell(need, _StoredTell(timer.path, timer.message, options, None, timer.seed))
         return timer.interval
+
+    def _stored_key(self, need: Need, path: str) -> str | None:
+        """Return the name of the row of the actor at *path*, or None if it is not persistent."""
+        if need.kind == "virtual":
+            return stored_name(need.name, path, None).key
+        cell = self._system.cells.get(path)
+        configuration = None if cell is None else cell.configuration
+        if configuration is None or configuration.persistence is None:
+            return None
+        return configuration.persistence.name.key
 
     def _decode(self, cls: type[R], body: str) -> R:
         """Decode a body. Raise `Undecodable` if another process may be able to do that."""
@@ -382,7 +408,7 @@ class Receivers:
             parts = encoding_of(self._system).values_of_actors.loads(body)
         except Undecodable as error:
             if not _is_json(body):
-                raise DamagedBody from None
+                raise DamagedEntry("body") from None
             # We change the error itself, because it may be marked as due to a later release.
             error.data = without_seeds(error.data.decode()).encode()
             error.args = (error.type_name, error.data, error.reason)
@@ -390,7 +416,7 @@ class Receivers:
         try:
             return record_from(cls, parts)
         except ValueError:
-            raise DamagedBody from None
+            raise DamagedEntry("body") from None
 
     async def _publish(self, stored: _StoredPublish) -> None:
         broker = topics_of(self._system).broker
@@ -402,7 +428,7 @@ class Receivers:
     async def _tell(self, need: Need, tell: _StoredTell, time_to_live: float | None = None) -> None:
         path, message, fields, _, seed = tell
         if not _is_path_for(need, path):
-            raise DamagedBody
+            raise DamagedEntry("body")
         system = self._system
         if time_to_live is not None and time_to_live <= 0:
             reason = "the message waited longer than its time to live"
@@ -421,6 +447,7 @@ class Receivers:
         if not path.startswith("/"):
             await cell.tell(message, options)
             return
+        self.waiting_tasks[path, options.id] = asyncio.current_task()
         try:
             # Ask instead of telling. A crash would lose the mailbox, so we must keep the entry
             # until the handler has finished.
@@ -433,6 +460,8 @@ class Receivers:
                 raise
             text = "%s has refused %s, which a persistent actor sent with tell: %s"
             system.log.warning(text, cell.full_path, quoted(message), error_text(error))
+        finally:
+            self.waiting_tasks.pop((path, options.id), None)
 
     def dead_letter(self, need: Need, body: str, reason: str) -> None:
         """Record a dead letter for an entry that we have stopped retrying."""
@@ -451,7 +480,7 @@ class Receivers:
                 message = told.message
         except Undecodable as error:
             message = error.data.decode()  # unlike the body, it has no hidden fields
-        except DamagedBody:
+        except DamagedEntry:
             pass
         if type(message) is Encoded:
             message = f"<an encoded {message.type_name or 'message'}>"  # it has hidden fields

@@ -95,6 +95,10 @@ def stash_message(cell: Cell, message: object, reply: Reply | None) -> None:
         cell.extras.stashed.append(item)
         if reply is not None and type(item) is MessageEnvelope:
             start_expiry_timer(item, reply)
+            waits_for_restart = cell.extras.instance_over or cell.actor.__effactor_persistent__
+            if item.key is not None and not waits_for_restart:
+                for part in cell.system.parts:
+                    part.on_ask_stashed(cell, item.id)
         if cell.system.closing:
             on_work_waiting(cell)
     else:
