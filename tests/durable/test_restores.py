@@ -6,7 +6,9 @@ import asyncio
 import logging
 import re
 from contextlib import asynccontextmanager
+from datetime import datetime
 from functools import partial
+from random import Random
 from typing import TYPE_CHECKING, Any
 
 import pytest
@@ -30,11 +32,15 @@ from effactor import (
 )
 from effactor.actors import SendOptions
 from effactor.durable import Durable
-from effactor.programs import free_start, step_key
+from effactor.interpreters import simulate
+from effactor.programs import Again, free_cron, free_start, step_key
+from effactor_interpreters.storage import outbox
 from effactor_interpreters.storage.transactions import execute
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator
+
+    from effactor.interpreters import Simulation
 
 BACKUPS = SimulatedBackups()
 HOUR = 3600
@@ -91,7 +97,15 @@ def read_nothing() -> Do[None]:
     yield from free_sleep(1)
 
 
-ROUNDS = (pay_next, pay_either, pay_urgent_first, read_nothing)
+@program
+def pay_urgent_unless_free() -> Do[None]:
+    """For a free invoice it ends at once, before the later signals have reached its journal."""
+    invoice = yield from free_wait_for_signal("urgent", str)
+    if invoice != "free":
+        yield from free_call(charge, invoice)
+
+
+ROUNDS = (pay_next, pay_either, pay_urgent_first, read_nothing, pay_urgent_unless_free)
 
 
 async def send(signals: str, start: Any = pay_next) -> None:
@@ -180,6 +194,78 @@ async def test_a_restored_round_that_receives_another_signal_reuses_its_keys_onl
         await work()
     assert KEYS.pop("d") == KEYS["a"]  # the limit that the guide states
     assert repeated() == set()
+
+
+@simulated
+async def test_a_signal_that_stays_unread_gives_each_round_other_keys() -> None:
+    KEYS.clear()
+    await send("urgent:free misspelled:x", pay_urgent_unless_free)
+    async with process(*ROUNDS) as durable:
+        for invoice in "abc":
+            await asyncio.sleep(60)
+            await durable.signal("ada", "urgent", invoice, start=pay_urgent_unless_free())
+        await asyncio.sleep(60)
+    assert repeated() == set()
+    assert KEYS.keys() == {"a", "b", "c"}
+
+
+@pytest.mark.parametrize("seed", range(3))
+@simulated
+async def test_rounds_that_read_at_random_never_share_a_key(seed: int) -> None:
+    random = Random(seed)
+    keys: list[str] = []
+
+    async def choose_names() -> list[str]:
+        keys.append(step_key())
+        return random.sample("ab", random.randint(0, 2))
+
+    @program
+    def read_some() -> Do[Again | None]:
+        names = yield from free_call(choose_names)
+        if names == ["b", "a"]:
+            return Again(read_some())
+        yield from race(free_sleep(5), *map(free_wait_for_signal, names))
+        return None
+
+    async with process(read_some) as durable:
+        for number in range(60):
+            # With a long backlog, the first signal would always be in the journal.
+            send_one = partial(durable.signal, f"tenant {number // 4}", start=read_some())
+            names = random.choices("ab", k=random.randint(1, 3))
+            await asyncio.gather(*map(send_one, names))
+            await asyncio.sleep(random.choice([1, 1, 7]))
+    assert len(set(keys)) == len(keys) > 10
+
+
+# ---------------------------------------------------------------- schedules
+
+
+@program
+def hourly(after: datetime | None, *, catches_up: bool) -> Do[Again]:
+    due = yield from free_cron("0 * * * *", after=after)
+    if catches_up:
+        yield from free_call(charge, f"{due:%H}")
+        return Again(hourly(due, catches_up=True))
+    yield from free_start(pay_with_uuid(f"{due:%H}"), id=f"bill/{due:%H}")
+    return Again(hourly(None, catches_up=False))
+
+
+@pytest.mark.parametrize(
+    ("catches_up", "again"), [(True, {"01", "02", "03"}), (False, {"01"})], ids=["after", "job"]
+)
+@simulated
+async def test_the_schedules_that_the_guide_advises_charge_each_time_once(
+    catches_up: bool, again: set[str]
+) -> None:
+    async with process(hourly, pay_with_uuid) as durable:
+        await durable.start(hourly(None, catches_up=catches_up), id="hourly")
+        await asyncio.sleep(60)
+    async with lost_afterwards(), process(hourly, pay_with_uuid):
+        await asyncio.sleep(3.5 * HOUR)
+    async with process(hourly, pay_with_uuid):
+        await asyncio.sleep(2 * HOUR)
+    assert subjects(repeated()) == again
+    assert subjects(KEYS) == {"01", "02", "03", "04", "05"}
 
 
 # ---------------------------------------------------------------- persistent actors
@@ -370,6 +456,44 @@ async def test_the_id_of_a_send_does_not_depend_on_the_sends_for_others() -> Non
     assert len(KEYS) == 14
 
 
+class Forwarder(Stateless, persistent="forwarder"):
+    """Passes "ada cashier a" on to the forwarder "ada", as "cashier a". It fails for `FAULTS`."""
+
+    async def on_receive(self, message: str) -> None:
+        name, _, rest = message.partition(" ")
+        if name == "timer":
+            self.context.schedule_once(1, "cashier replaced", name="only")
+            self.context.schedule_once(1, rest, name="only")
+        else:
+            await virtual(Cashier if name == "cashier" else Forwarder, name).tell(rest)
+        if message in FAULTS:
+            FAULTS.remove(message)
+            raise ValueError(message)
+
+
+FAULTS: set[str] = set()
+
+
+def test_without_a_restore_no_id_is_used_twice() -> None:
+    """The forwarder "hub" gets many stored tells at once, so they share its commits."""
+    KEYS.clear()
+    FAULTS.update({"cashier 3", "cashier 11"})
+
+    async def send_invoice(number: int) -> None:
+        await virtual(Forwarder, str(number)).ask(f"timer timer timer hub cashier {number}")
+
+    async def scenario(sim: Simulation) -> None:
+        sim.allow(ValueError)
+        async with process(actors=[Forwarder, Cashier]):
+            await asyncio.gather(*map(send_invoice, range(20)))
+            await asyncio.sleep(60)
+
+    assert simulate(scenario, jitter=0).error is None
+    assert not FAULTS
+    assert repeated() == set()
+    assert len(KEYS) == 20
+
+
 async def stored_seeds(durable: Durable) -> list[str]:
     read = partial(execute, "SELECT body FROM effactor_outbox")
     return re.findall(r"seed-(\w+)", str(await engine_of(durable).database.read(read)))
@@ -388,6 +512,23 @@ async def test_the_uuids_of_a_run_that_a_timer_starts_follow_from_no_id() -> Non
     async with shop():
         await asyncio.sleep(60)
     assert {len(set(keys)) for keys in KEYS.values()} == {2}
+
+
+@simulated
+async def test_the_list_of_the_outbox_shows_no_secret() -> None:
+    async with ActorSystem(store=BACKUPS.store) as system:
+        durable = Durable(system, BACKUPS.store, [pay_with_uuid])  # not open, so the starts wait
+        await ADA.ask("later a")
+        await ADA.ask("b")
+        database = engine_of(durable).database
+        bodies = await database.read(partial(execute, "SELECT body FROM effactor_outbox"))
+        listed = await database.read(partial(outbox.list_entries, 100, 0))
+    seeds = re.findall(r"seed-(\w{32})", str(bodies))
+    of_runs = re.findall(r'"\w{8}-(\w{32})', str(bodies))
+    assert seeds
+    assert len(of_runs) == 3
+    assert [secret for secret in seeds + of_runs if secret in str(listed)] == []
+    assert "b: run 1" in str(listed)
 
 
 @simulated

@@ -17,7 +17,7 @@ from effactor_interpreters.durable.records.signal_seeds import (
 )
 from effactor_interpreters.durable.sql import inbox
 from effactor_interpreters.durable.sql.inbox import InboxItem
-from effactor_interpreters.durable.sql.round_seeds import PreviousRound, take_seed
+from effactor_interpreters.durable.sql.round_seeds import NextRound, PreviousRound, take_seed
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -43,6 +43,12 @@ def fill_inbox(tables: DirectTables, signals: list[JournalEvent]) -> None:
     tables.write(inbox.insert("r", items))
 
 
+def next_round(tables: DirectTables, previous: PreviousRound) -> NextRound:
+    taken = tables.write(take_seed("r", previous, "spare"))
+    assert taken is not None
+    return taken
+
+
 def links(tables: DirectTables) -> list[str]:
     return [item.link for item in tables.write(inbox.read_items("r"))]
 
@@ -65,10 +71,31 @@ def test_only_the_first_signal_counts_the_new_round(
     tables: DirectTables, unread: str, in_inbox: str, awaited: str, first: str
 ) -> None:
     fill_inbox(tables, events(in_inbox))
-    taken = tables.write(take_seed("r", PreviousRound(events(unread), set(awaited)), "spare"))
+    taken = next_round(tables, PreviousRound(events(unread), set(awaited)))
     assert (taken.seed == first) == (f"{first}+" not in unread + in_inbox)
     assert taken.unread == events(unread.replace(first, f"{first}+"))
     assert links(tables) == [each.detail for each in events(in_inbox.replace(first, f"{first}+"))]
+
+
+def test_without_a_signal_there_is_no_seed(tables: DirectTables) -> None:
+    assert tables.write(take_seed("r", PreviousRound(), "spare")) is None
+
+
+@pytest.mark.parametrize("is_held", [False, True])
+def test_an_owner_delivers_the_changed_copy_of_a_signal_in_its_place(is_held: bool) -> None:
+    items = [InboxItem(n, 1.0, "signal", name, "", "old") for n, name in enumerate("aba", 1)]
+    backlog = inbox.Backlog()
+    backlog.add(items)
+    if is_held:
+        assert backlog.first(lambda _: inbox.UNREAD_LIMIT) is None
+    items[0] = items[0]._replace(link="new")
+    backlog.update(items[0])
+    backlog.update(InboxItem(4, 1.0, "signal", "c", "", "is not loaded"))
+    backlog.update(InboxItem(5, 1.0, "signal", "b", "", "is not loaded"))
+    for item in items:
+        assert backlog.first(lambda _: 0) == item
+        backlog.remove(item)
+    assert not backlog
 
 
 def test_the_inbox_is_not_read_if_the_journal_has_the_first_signal() -> None:
@@ -78,7 +105,7 @@ def test_the_inbox_is_not_read_if_the_journal_has_the_first_signal() -> None:
 
 def test_each_further_round_of_a_signal_has_another_seed(tables: DirectTables) -> None:
     def seed_after(unread: str, last_read: JournalEvent | None = None) -> str:
-        return tables.write(take_seed("r", PreviousRound(events(unread), (), last_read), "")).seed
+        return next_round(tables, PreviousRound(events(unread), (), last_read)).seed
 
     one, other = events("b1 b2")
     seeds = [seed_after(unread) for unread in ("a1", "a1+", "a1++", "a2+")]
@@ -103,7 +130,7 @@ def test_each_further_round_of_a_signal_has_another_seed(tables: DirectTables) -
 )
 def test_a_signal_with_a_damaged_seed_gets_the_spare_seed(tables: DirectTables, link: str) -> None:
     fill_inbox(tables, [events("a1")[0]._replace(detail=link)])
-    assert tables.write(take_seed("r", PreviousRound(), "spare")).seed == "spare"
+    assert next_round(tables, PreviousRound()).seed == "spare"
     assert [seed_in(each) for each in links(tables)] == [SignalSeed("spare", 1)]
 
 

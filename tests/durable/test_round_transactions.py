@@ -65,7 +65,7 @@ def end(
 ) -> list[JournalEvent]:
     signals = PreviousRound(unread, last_read=UNREAD if has_read else None)
     ended = rounds.RoundEnd(FAILED, 2, signals, "spare seed")
-    return tables.write(rounds.end(claim(tables), ended, 5.0))
+    return tables.write(rounds.end(claim(tables), ended, 5.0)).events
 
 
 def waiting(tables: DirectTables) -> list[str]:

@@ -297,7 +297,6 @@ def of_run(run: str, values: Values) -> dict[str, Transaction[Any]]:
         "new items": inbox.read_items(run, 10**9),
         "next signals": inbox.read_signals(run, "job", 10**9),
         "oldest items": inbox.read_oldest(run),
-        "has items": inbox.has_items(run),
         "has cancellation": inbox.has_cancellation(run),
         "outcome": statuses.outcomes([run]),
         "state": commands.stored_state(run),

@@ -24,6 +24,8 @@ from typing import Final, NamedTuple, Protocol
 # The prefix lets us find a seed in a body that we cannot decode.
 _PREFIX: Final = "effactor-seed-"
 _SEED: Final = re.compile(f"{_PREFIX}[0-9a-f]+")
+# An entry that starts a run has the run's seed instead: a public label, a dash and a secret.
+_SECRET_OF_RUN: Final = re.compile(r'(?<="[0-9a-f]{8}-)[0-9a-f]{32}')
 
 
 class IdSource(Protocol):
@@ -79,4 +81,4 @@ def with_seed_of(old_body: object, new_body: str) -> str:
 
 def without_seeds(body: str) -> str:
     """Return the body of an entry for display."""
-    return _SEED.sub(f"{_PREFIX}...", body)
+    return _SECRET_OF_RUN.sub("...", _SEED.sub(f"{_PREFIX}...", body))

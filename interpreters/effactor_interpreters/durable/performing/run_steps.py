@@ -215,7 +215,7 @@ def check_start(start: StartRun, stored: JournalEntry | None, programs: Programs
         return
     try:
         # This call is not stored. Its seed only needs the real length, for the limit on the size.
-        _encoded_call(start, programs, seed_of_child("", ""), trace={})
+        _encoded_call(start, programs, seed_of_child("", "", ""), trace={})
     except Unencodable as error:
         reason = f"its arguments cannot be stored: {error.reason}"
         raise WorkflowRefused(f"cannot {start.describe()}, because {reason}") from None
@@ -251,12 +251,13 @@ def run_to_start(step: DurableStep, programs: Programs) -> RunToStart:
     start = step.operation
     assert isinstance(start, StartRun)
     assert step.seed
-    seed = seed_of_child(step.seed, step.key)
+    child = start.id or default_id(step.key)
+    seed = seed_of_child(step.seed, step.key, child)
     try:
         call = _encoded_call(start, programs, seed, trace_of_child(step.trace))
     except (TypeError, ValueError) as error:
         raise StepStuck(str(error)) from None
-    return RunToStart(start.id or default_id(step.key), call)
+    return RunToStart(child, call)
 
 
 def id_taken_error(child: str) -> ValueError:

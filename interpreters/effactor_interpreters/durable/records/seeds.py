@@ -60,10 +60,11 @@ def _seed_under_same_id(seed: str, occasion: str) -> str:
     return f"{label}-{derived(seed, f'secret {occasion}').hex()}"
 
 
-def seed_of_child(parent_seed: str, key: str) -> str:
-    """Derive the seed of the run that the step with the idempotency key *key* starts."""
+def seed_of_child(parent_seed: str, key: str, child: str) -> str:
+    """Derive the seed of the run *child*, which the step with the idempotency key *key* starts."""
     label = _hash(key).hex()[:_LABEL_DIGITS]
-    return f"{label}-{derived(parent_seed, f'secret of child {key}').hex()}"
+    # After a restore, the same step may start another child, which must not repeat any UUID.
+    return f"{label}-{derived(parent_seed, f'secret of child {key} {child}').hex()}"
 
 
 def derived(seed: str, purpose: str) -> bytes:

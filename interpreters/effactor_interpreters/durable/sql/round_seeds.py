@@ -10,7 +10,8 @@ previous round has waited, and then those that have not begun a round yet. So a 
 reads does not lend its seed to the rounds of other signals.
 
 Invariant: no two rounds get the same seed. A round may leave its first signal unread, so that
-signal counts the rounds that it has begun, in the commit that begins them.
+signal counts the rounds that it has begun, in the commit that begins them. An owner that has loaded
+the signal from the inbox must update its copy, which it will later write to the journal.
 
 Rejected: deriving the seed from that of the previous round, or from the number of the round. After
 a restore, a new signal would get the keys of a lost one, and its provider would ignore it.
@@ -18,7 +19,7 @@ a restore, a new signal would get the keys of a lost one, and its provider would
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, NamedTuple, TypeAlias
 
 from effactor_interpreters.durable.records.damage import readable
 from effactor_interpreters.durable.records.seeds import seed_of_further_round
@@ -29,6 +30,7 @@ if TYPE_CHECKING:
     from collections.abc import Collection, Sequence
 
     from effactor_interpreters.durable.records.events import JournalEvent
+    from effactor_interpreters.durable.sql.inbox import InboxItem, NewItem
     from effactor_interpreters.storage.transactions import Transaction
 
 
@@ -47,59 +49,66 @@ class PreviousRound(NamedTuple):
 
 
 class NextRound(NamedTuple):
-    """The seed of a new round, and the signals with which its journal begins."""
+    """What a new round begins with.
+
+    Attributes:
+        unread: The signals with which its journal begins.
+        changed_item: Its first signal as it is stored now, if that is still in the inbox.
+    """
 
     seed: str
     unread: Sequence[JournalEvent]
+    changed_item: InboxItem | None = None
 
 
-class _Candidate(NamedTuple):
-    """The oldest waiting signal of a name. *number* is that of its event or its inbox item."""
-
-    name: str
-    link: str
-    number: int
-    is_in_inbox: bool
+_Signal: TypeAlias = "JournalEvent | InboxItem"
 
 
-def take_seed(run: str, previous: PreviousRound, spare_seed: str) -> Transaction[NextRound]:
-    """Find the seed for a round that begins now. A signal must wait, and the run must be locked.
+def first_item(signal: NewItem, now: float) -> InboxItem:
+    """Return the inbox item for a signal that gives its seed to the first round of an id."""
+    item = signal.numbered(1, now, has_rounds=False)
+    return item._replace(link=with_seed(item.link, SignalSeed(signal.seed, rounds=1)))
 
-    *spare_seed* is used if the first signal has no seed, because its row is damaged.
+
+def take_seed(run: str, previous: PreviousRound, spare_seed: str) -> Transaction[NextRound | None]:
+    """Find the seed for a round that begins now, or return None if no signal waits.
+
+    The run must be locked. *spare_seed* is used if the seed of the first signal is damaged.
     """
     first = yield from _first_signal(run, previous)
-    stored = seed_in(first.link) or SignalSeed(spare_seed)
+    if first is None:
+        return None
+    stored = seed_in(_link_of(first)) or SignalSeed(spare_seed)
     seed = stored.seed
     if stored.rounds:
         # Without the signal that was read instead, all rounds that this signal begins after a
         # restore would repeat the keys of the lost rounds, whatever those before them have read.
         read = previous.last_read and seed_in(previous.last_read.detail)
         seed = seed_of_further_round(seed, stored.rounds, read.seed if read else "")
-    link = with_seed(first.link, stored._replace(rounds=stored.rounds + 1))
-    if first.is_in_inbox:
+    link = with_seed(_link_of(first), stored._replace(rounds=stored.rounds + 1))
+    if isinstance(first, inbox.InboxItem):
         yield from inbox.set_link(run, first.number, link)
-        return NextRound(seed, previous.unread)
-    unread = [
-        event._replace(detail=link) if event.number == first.number else event
-        for event in previous.unread
-    ]
+        return NextRound(seed, previous.unread, first._replace(link=link))
+    unread = [each._replace(detail=link) if each is first else each for each in previous.unread]
     return NextRound(seed, unread)
 
 
-def _first_signal(run: str, previous: PreviousRound) -> Transaction[_Candidate]:
-    def doubts(candidate: _Candidate) -> tuple[bool, bool]:
-        stored = seed_in(candidate.link)
+def _first_signal(run: str, previous: PreviousRound) -> Transaction[_Signal | None]:
+    def doubts(signal: _Signal) -> tuple[bool, bool]:
+        stored = seed_in(_link_of(signal))
         has_begun_round = stored is not None and stored.rounds > 0
-        return candidate.name not in previous.awaited, has_begun_round
+        return signal.key not in previous.awaited, has_begun_round
 
-    by_name: dict[str, _Candidate] = {}
+    oldest_by_name: dict[str, _Signal] = {}
     for event in previous.unread:
-        candidate = _Candidate(event.key, event.detail, event.number, is_in_inbox=False)
-        by_name.setdefault(event.key, candidate)
+        oldest_by_name.setdefault(event.key, event)
     # With a backlog, the journal usually has the first signal, and we need not read the inbox.
-    if all(any(doubts(candidate)) for candidate in by_name.values()):
-        oldest = yield from inbox.read_oldest(run)
-        for item in sorted(map(readable, oldest.items)):
-            candidate = _Candidate(item.key, item.link, item.number, is_in_inbox=True)
-            by_name.setdefault(item.key, candidate)
-    return min(by_name.values(), key=doubts)
+    if all(any(doubts(signal)) for signal in oldest_by_name.values()):
+        in_inbox = yield from inbox.read_oldest_signals(run)
+        for item in sorted(map(readable, in_inbox.items)):
+            oldest_by_name.setdefault(item.key, item)
+    return min(oldest_by_name.values(), key=doubts, default=None)
+
+
+def _link_of(signal: _Signal) -> str:
+    return signal.link if isinstance(signal, inbox.InboxItem) else signal.detail

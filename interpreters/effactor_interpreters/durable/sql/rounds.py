@@ -39,7 +39,7 @@ from effactor_interpreters.durable.records.formats import (
 from effactor_interpreters.durable.records.programs import ProgramCall
 from effactor_interpreters.durable.sql import commands, inbox, journal
 from effactor_interpreters.durable.sql.inbox import DeliveryOutcome
-from effactor_interpreters.durable.sql.round_seeds import PreviousRound, take_seed
+from effactor_interpreters.durable.sql.round_seeds import PreviousRound, first_item, take_seed
 from effactor_interpreters.durable.sql.run_formats import (
     IS_READABLE,
 )
@@ -49,7 +49,7 @@ from effactor_interpreters.storage.transactions import as_text, execute
 if TYPE_CHECKING:
     from effactor_interpreters.durable.machine.state_machine import Ending
     from effactor_interpreters.durable.records.events import JournalEvent
-    from effactor_interpreters.durable.sql.inbox import NewItem
+    from effactor_interpreters.durable.sql.inbox import InboxItem, NewItem
     from effactor_interpreters.storage.transactions import Transaction
 
 _LOCK_RUN: Final = """
@@ -144,11 +144,13 @@ def deliver(
         if found.next_round == "no":
             yield from execute(_SET_NEXT_ROUND, run, "yes")
         return DeliveryOutcome(is_stored=True, number=(yield from inbox.send(item, now)))
-    yield from inbox.insert(run, [item.numbered(number, now, has_rounds=True)])
-    next_round = yield from take_seed(run, PreviousRound(), item.seed)
     if found is None:
+        yield from inbox.insert(run, [first_item(item, now)])
         yield from execute(_BEGIN_FIRST_ROUND, run)
     else:
+        yield from inbox.insert(run, [item.numbered(number, now, has_rounds=True)])
+        next_round = yield from take_seed(run, PreviousRound(), item.seed)
+        assert next_round is not None
         call = start.with_seed(next_round.seed)
         yield from execute(_BEGIN_AFTER_PAUSE, run, call.name, text, call.digest, now, number)
         yield from journal.delete([run])
@@ -201,11 +203,20 @@ class RoundEnd(NamedTuple):
     spare_seed: str
 
 
-def end(update: journal.RunUpdate, ended: RoundEnd, now: float) -> Transaction[list[JournalEvent]]:
-    """Store the end of a round, and return the next round's journal.
+class AfterRound(NamedTuple):
+    """What the owner of a run must know after the end of a round.
 
-    The list is empty if no new round starts now.
+    Attributes:
+        events: The next round's journal. It is empty if no new round starts now.
+        changed_item: An item of the inbox of which the owner may have an outdated copy.
     """
+
+    events: list[JournalEvent]
+    changed_item: InboxItem | None = None
+
+
+def end(update: journal.RunUpdate, ended: RoundEnd, now: float) -> Transaction[AfterRound]:
+    """Store the end of a round, and begin the next one if it is due."""
     run = update.ownership.run
     # We need not check here that we still own the run. The `journal` functions below check it, and
     # roll back the whole transaction if we do not.
@@ -216,15 +227,16 @@ def end(update: journal.RunUpdate, ended: RoundEnd, now: float) -> Transaction[l
     unread = ended.signals.unread
     accepted = {"yes"} if ended.signals.last_read is None else {"yes", "if_read"}
     is_wanted = found is not None and found.next_round in accepted
-    if is_wanted and start is not None and (unread or (yield from inbox.has_items(run))):
+    if is_wanted and start is not None:
         next_round = yield from take_seed(run, ended.signals, ended.spare_seed)
-        call = start.with_seed(next_round.seed)
-        events = yield from journal.continue_as_new(update, call, next_round.unread, now)
-        yield from execute(_BEGIN_AT_ONCE, run, call.name, call.text, call.digest, now)
-        return events
+        if next_round is not None:
+            call = start.with_seed(next_round.seed)
+            events = yield from journal.continue_as_new(update, call, next_round.unread, now)
+            yield from execute(_BEGIN_AT_ONCE, run, call.name, call.text, call.digest, now)
+            return AfterRound(events, next_round.changed_item)
     yield from inbox.put_back(run, unread)
     yield from journal.end(update, ended.ending, ended.number, [], now, keeps_inbox=True)
-    return []
+    return AfterRound([])
 
 
 def _close_round(run: str, ending: Ending, now: float) -> Transaction[ProgramCall | None]:
