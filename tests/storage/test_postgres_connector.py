@@ -20,6 +20,7 @@ from waiting import until
 from effactor import ActorSystem, virtual
 from effactor.durable import Durable
 from effactor.errors import StoreFailed
+from effactor.topics import topic
 from effactor_interpreters.storage import postgres
 from effactor_interpreters.storage.django_databases import url_of
 from effactor_interpreters.storage.postgres_connector import Connector, hosts_of
@@ -208,6 +209,18 @@ async def test_without_target_session_attrs_a_standby_does_not_keep_the_first_pl
                 with pytest.raises(StoreFailed, match="target_session_attrs=read-write"):
                     await tables.database.write(delete)
                 await tables.database.write(delete)
+
+
+@pytest.mark.process
+async def test_without_target_session_attrs_a_broker_returns_to_its_restarted_primary() -> None:
+    news = topic("news", str)
+    with new_postgres() as primary, new_postgres(standby_of=primary) as standby:
+        url = primary.url.replace(str(primary.port), f"{primary.port},127.0.0.1:{standby.port}")
+        async with ActorSystem(broker=url) as system:
+            primary.stop()
+            await until(lambda: "cannot execute LISTEN" in standby.log.read_text(encoding="utf-8"))
+            primary.start()
+            await system.publish(news, "back")
 
 
 @pytest.mark.process
