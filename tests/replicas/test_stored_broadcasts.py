@@ -20,6 +20,7 @@ from effactor.brokers import MemoryBroker
 from effactor.topics import Codec, Topic, topic
 from effactor_interpreters.brokers.memory import MemoryBackend
 from effactor_interpreters.runtime.outbox.receivers import Receivers
+from effactor_interpreters.runtime.topics import postgres_broker
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -157,3 +158,15 @@ async def test_the_outbox_keeps_no_topic_in_memory(tmp_path: Path) -> None:
         await until_delivered(system)
         gc.collect()
         assert [codec() for codec in codecs] == [None]
+
+
+@simulated
+async def test_a_stored_broadcast_that_is_too_large_is_set_aside_and_the_next_arrives(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(postgres_broker, "_MAX_LINE", 1000)
+    news = topic("news", str)
+    await leave_entry(SERVER, SERVER, news, "x" * 1000, "small")
+    async with ActorSystem(store=SERVER, broker=SERVER) as system, system.messages(news) as texts:
+        assert await anext(aiter(texts)) == "small"
+        assert await query(system, "SELECT 1 FROM effactor_outbox WHERE attempts = 10")
