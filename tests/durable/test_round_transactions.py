@@ -175,6 +175,17 @@ def test_a_cancelled_round_ends_at_once_only_in_the_backlog(
     assert waiting(tables) == (["a", ""] if is_claimed else ["a"])
 
 
+@pytest.mark.parametrize("state", ["running", "stuck"])
+def test_prune_keeps_the_key_of_a_signal_that_an_unfinished_round_has_read(
+    tables: DirectTables, state: str
+) -> None:
+    tables.write(journal.append(claim(tables), 4.0, resets_crashes=False))
+    assert waiting(tables) == []
+    tables.update("runs", state=state)
+    tables.write(old_signal_keys.prune(Cutoff(9.0), ""))
+    assert tables.column("signal_keys", "key") == ["a"]
+
+
 def test_prune_stays_at_an_id_until_its_old_keys_are_gone(
     tables: DirectTables, monkeypatch: pytest.MonkeyPatch
 ) -> None:

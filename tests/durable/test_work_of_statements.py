@@ -670,6 +670,20 @@ async def test_a_search_by_id_finds_the_same_runs_by_either_index(
         assert await read_failed_rounds(database, "rare", "order-", 2) == []
 
 
+@on_sqlite_and_postgres("none")
+async def test_the_gauge_counts_a_run_with_a_damaged_state_as_stuck(
+    new_store: Callable[[], str],
+) -> None:
+    async with ActorSystem() as system:
+        engine = sql_engine_of("", Durable(system, new_store(), []))
+        await engine.database.start()
+        insert = "INSERT INTO effactor_runs (id, state, started) VALUES ($1, $2, 0)"
+        damaged = [None, "", "done", "paused", "stopped", "stuff", "waiting"]
+        for state in ["running", "stuck", "succeeded", "failed", "cancelled", *damaged]:
+            await engine.database.write(partial(execute, insert, f"run {state}", state))
+        assert await engine.counts() == {"running": 1, "stuck": 1 + len(damaged)}
+
+
 async def ids_on_pages(
     database: Database, prefix: str, state: str = "", program: str = ""
 ) -> list[str]:

@@ -140,6 +140,19 @@ def test_a_gauge_has_the_age_of_the_oldest_running_handler_of_each_class(
     assert simulate(scenario, jitter=0).error is None
 
 
+def test_of_the_handlers_that_overlap_in_one_actor_the_oldest_counts(meters: Meters) -> None:
+    async def scenario() -> None:
+        async with ActorSystem("s") as system:
+            trace_messages(system, meter_provider=meters.provider)
+            ref = await system.spawn(Overlapping)
+            for _ in range(2):
+                await ref.tell(Work(20))
+                await asyncio.sleep(5)
+            assert meters.values("handler.age") == {"s Overlapping": pytest.approx(10, abs=0.5)}
+
+    assert simulate(scenario, jitter=0).error is None
+
+
 @pytest.mark.parametrize("dispatcher", [None, "thread"])
 async def test_the_age_of_a_handler_grows_while_it_blocks_its_thread_or_the_loop(
     meters: Meters, dispatcher: Any
