@@ -311,7 +311,20 @@ async def test_concurrent_loops_may_each_have_another_order() -> None:
             await asyncio.sleep(DAY)
 
     await in_two_lives(lambda: gather_all(checkpoint("loop", loop, each) for each in (10, 20)))
-    assert sorted(OUTSIDE.paid.values()) == [10, 11, 20, 21]
+    assert sorted(OUTSIDE.paid.values(), key=str) == [10, 11, 20, 21]
+
+
+@simulated
+async def test_a_step_that_times_out_while_it_is_aborted_is_not_repeated() -> None:
+    async def clean_up_slowly() -> None:
+        try:
+            await over_a_set()
+        except asyncio.CancelledError:
+            await asyncio.sleep(DAY)
+            raise
+
+    await in_two_lives(clean_up_slowly, STEP.timeout(1000).exit().map(repr))
+    assert OUTSIDE.attempt == 2
 
 
 async def gather_all(calls: Iterable[Awaitable[object]]) -> None:
@@ -421,6 +434,7 @@ async def after_a_call_that_was_cancelled() -> None:
 async def test_a_step_whose_first_call_may_rightly_differ_continues(body: Body) -> None:
     await in_two_lives(body)
     assert list(OUTSIDE.paid.values()) == [1, 2]
+    assert OUTSIDE.attempt == 2  # it was not even repeated
 
 
 @simulated
@@ -462,6 +476,7 @@ async def test_a_step_may_make_a_new_call_for_each_number_of_its_attempts(is_nes
     OUTSIDE.reset(body)
     await life(free_call(attempt_body).refine(BusyError).retry(1))
     assert list(OUTSIDE.paid.values()) == [1, 2]
+    assert OUTSIDE.attempt == 2
 
 
 class Payer(Actor[int]):
@@ -473,6 +488,7 @@ class Payer(Actor[int]):
 
 class OtherMessage(Middleware):
     async def on_receive(self, ctx: MiddlewareContext, message: object, next_fn: Next) -> object:
+        OUTSIDE.attempt += 1
         with suppress(BusyError):
             return await next_fn(ctx, message)
         return await next_fn(ctx, 2)
@@ -480,6 +496,7 @@ class OtherMessage(Middleware):
 
 class OwnCall(Middleware):
     async def on_receive(self, ctx: MiddlewareContext, message: object, next_fn: Next) -> object:
+        OUTSIDE.attempt += 1
         with suppress(BusyError):
             return await next_fn(ctx, message)
         return await checkpoint("pay", pay, 2)
@@ -488,13 +505,14 @@ class OwnCall(Middleware):
 @pytest.mark.parametrize("middleware", [OtherMessage, OwnCall])
 @simulated
 async def test_middleware_may_fall_back_to_another_call(middleware: type[Middleware]) -> None:
-    OUTSIDE.paid.clear()
+    OUTSIDE.reset(pay_with_random_id)
     async with ActorSystem() as system:
         payer = await system.spawn(Payer, "payer", middlewares=[middleware()])
         version = as_main(free_ask(payer, 1))
         async with Durable(system, "shop.db", [version]) as durable:
             await durable.run(version(), id="r")
     assert list(OUTSIDE.paid.values()) == [1, 2]
+    assert OUTSIDE.attempt == 1
 
 
 @simulated
