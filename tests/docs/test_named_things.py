@@ -48,7 +48,7 @@ EXCEPTIONS: Final = {
         checkout docs league_team pay1 pay2 self.balance shop.Order shop.Shop.serve shop.carts.Cart
         steps.extend stock table.column team_id teams test_settings.py wallet.balance
         Counter.add Device.report Device.silence Seat.hold Subclass.add buy counter.ask ref.add
-        self.silence
+        self.silence Stock1 YourActor.start
     """,
     "of a library that this test cannot import": """
         Agent.run AsyncToSync.executors AwareDatetime BuildContext.is_final ClientResponseError
@@ -66,7 +66,7 @@ EXCEPTIONS: Final = {
         process_view ray.init ray.shutdown rename reproduce_failure request.auser request.node
         reset_isolation_level resources reverse_lazy robust run_sync runtime_env session.begin
         sqlite_sequence stale_possible_simple_keys start_blocking_portal stop_reason try_issubclass
-        wsgi_app
+        wsgi_app CancelScope TimerContext
     """,
     "in the upstream source to which a comment links": """
         HasAnyType SET_LOCKTAG_INT64 Struct_vectorcall _isOverlappingOverload _load_unlocked
@@ -80,7 +80,7 @@ EXCEPTIONS: Final = {
         _Framer.write_large_bytes _GatheringFuture._children _MockIter.obj __missing__
         _convert_future_exc _ensure_future asyncio.Lock._locked check_all_laws chmod
         datetime.fromtimestamp datetime.min object_hook pointfree result_to_maybe set_trace_callback
-        subgroup sys.monitoring
+        subgroup sys.monitoring _WorkItem.run _python_exit
     """,
     "an attribute of a span, whose prefix the code adds": """
         effactor.attempt effactor.run effactor.seconds_waited effactor.sender effactor.step
@@ -93,6 +93,7 @@ EXCEPTIONS: Final = {
         maxEdges maxTextSize nextval objid objsubid p2 pg_catalog pg_locks pg_temp proc
         rd_kafka_ListOffsets_response_merge rd_kafka_txn_require_states0 reportInvalidTypeVarUse
         rest_for_one search_path to_regclass traceparent validateOffsetCommit yes
+        client_connection_check_interval epoll pg_stat_activity pyc
     """,
 }
 """Names that are not in the library's code, by the reason why a text may use them."""
