@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections import Counter
+from contextlib import contextmanager
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
@@ -21,7 +22,7 @@ from effactor_interpreters.runtime.outbox.relays import outbox_of
 from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
+    from collections.abc import Awaitable, Callable, Generator
 
 LIMIT: Final = 3
 MOST_IN_MEMORY: Final = 2 * LIMIT  # a claim can exceed the limit by one batch
@@ -70,6 +71,17 @@ def use_transport(transport: Callable[[str], Awaitable[object]]) -> None:
     setattr(Mailer, "transport", staticmethod(transport))  # noqa: B010 - mypy forbids an assignment
 
 
+@contextmanager
+def slow_mails_held() -> Generator[None]:
+    """Let them through also if the test fails, or the shutdown would wait for them for ever."""
+    is_up = asyncio.Event()
+    use_transport(lambda mail: is_up.wait() if "slow" in mail else asyncio.sleep(0))
+    try:
+        yield
+    finally:
+        is_up.set()
+
+
 async def send(system: ActorSystem, sender: object, mailer: str, *texts: object) -> None:
     async def tell(_diary: Diary) -> None:
         for text in texts or [sender]:
@@ -111,12 +123,10 @@ async def check_that_others_proceed(system: ActorSystem) -> None:
 async def test_a_slow_receiver_delays_no_other_of_its_class_and_later_gets_each_message_once(
     first: ActorSystem, second: ActorSystem
 ) -> None:
-    is_up = asyncio.Event()
-    use_transport(lambda mail: is_up.wait() if "slow" in mail else asyncio.sleep(0))
-    await send_many(first, "slow")
-    await check_that_others_proceed(first)
-    await until(lambda: max(in_memory(first), in_memory(second)) <= MOST_IN_MEMORY)
-    is_up.set()
+    with slow_mails_held():
+        await send_many(first, "slow")
+        await check_that_others_proceed(first)
+        await until(lambda: max(in_memory(first), in_memory(second)) <= MOST_IN_MEMORY)
     await until_delivered(first)
     assert Mailer.sent == Counter(["quick 0", *(f"slow {sender}" for sender in range(SENDERS))])
 
@@ -125,27 +135,25 @@ async def test_a_slow_receiver_delays_no_other_of_its_class_and_later_gets_each_
 async def test_nor_does_its_backlog_that_a_dead_process_has_left(
     first: ActorSystem, second: ActorSystem
 ) -> None:
-    is_up = asyncio.Event()
-    use_transport(lambda mail: is_up.wait() if "slow" in mail else asyncio.sleep(0))
-    await send(first, "model", "slow")
-    # Copy that channel for other senders, and last for another receiver.
-    channel = """
-        INSERT INTO effactor_channels (sender, receiver, needs, holder, expires, length)
-        SELECT $1, replace(receiver, 'slow', $2), needs, 'dead', $3, 1 FROM effactor_channels
-        WHERE sender = 'diary/model'
-    """
-    entry = """
-        INSERT INTO effactor_outbox (sender, receiver, version, n, id, at, needs, body)
-        SELECT $1, replace(receiver, 'slow', $2), 1, 0, id, at, needs, replace(body, 'slow', $2)
-        FROM effactor_outbox WHERE sender = 'diary/model'
-    """
-    for number, mailer in enumerate([*["slow"] * SENDERS, "quick"]):
-        await query(first, entry, str(number), mailer)
-        await query(first, channel, str(number), mailer, float(number))
-    store_of(first).database.hints.wake_all()
-    await until(lambda: Mailer.sent["quick model"])
-    await until(lambda: max(in_memory(first), in_memory(second)) <= MOST_IN_MEMORY)
-    is_up.set()
+    with slow_mails_held():
+        await send(first, "model", "slow")
+        # Copy that channel for other senders, and last for another receiver.
+        channel = """
+            INSERT INTO effactor_channels (sender, receiver, needs, holder, expires, length)
+            SELECT $1, replace(receiver, 'slow', $2), needs, 'dead', $3, 1 FROM effactor_channels
+            WHERE sender = 'diary/model'
+        """
+        entry = """
+            INSERT INTO effactor_outbox (sender, receiver, version, n, id, at, needs, body)
+            SELECT $1, replace(receiver, 'slow', $2), 1, 0, id, at, needs, replace(body, 'slow', $2)
+            FROM effactor_outbox WHERE sender = 'diary/model'
+        """
+        for number, mailer in enumerate([*["slow"] * SENDERS, "quick"]):
+            await query(first, entry, str(number), mailer)
+            await query(first, channel, str(number), mailer, float(number))
+        store_of(first).database.hints.wake_all()
+        await until(lambda: Mailer.sent["quick model"])
+        await until(lambda: max(in_memory(first), in_memory(second)) <= MOST_IN_MEMORY)
     await until_delivered(first)
     assert Mailer.sent["slow model"] == 1 + SENDERS
 
