@@ -7,6 +7,7 @@ from collections import Counter
 from contextlib import contextmanager
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
+from unittest import mock
 
 import pytest
 from lease_rows import query, store_of
@@ -20,6 +21,7 @@ from effactor.topics import topic
 from effactor_interpreters.runtime.outbox import limits, relay
 from effactor_interpreters.runtime.outbox.relays import outbox_of
 from effactor_interpreters.runtime.system.actor_system import system_of
+from effactor_interpreters.storage import outbox
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Generator
@@ -279,6 +281,62 @@ def test_a_burst_for_a_broker_in_memory_stays_with_the_subscribers_of_its_proces
             async with asyncio.timeout(60):
                 heard = [await anext(aiter(messages)) for _ in range(SENDERS)]
         assert sorted(heard) == list(range(SENDERS))
+
+    in_virtual_time(scenario)
+
+
+def test_many_busy_timers_stay_in_the_store_and_delay_no_message_for_their_class() -> None:
+    async def scenario() -> None:
+        may_end = asyncio.Event()
+        lines: list[str] = []
+
+        async def on_line(_diary: Diary, line: str) -> None:
+            lines.append(line)
+            if line == "ring":
+                await may_end.wait()
+
+        with mock.patch.object(Diary, "on_line", on_line):
+            async with replicas(1) as [system]:
+                for number in range(SENDERS):
+                    await system.ask(virtual(Diary, f"bell {number}"), once(1, "ring"))
+                await asyncio.sleep(2)
+                senders = [virtual(Diary, str(number)) for number in range(SENDERS)]
+                asks = (system.ask(sender, lambda _: ADA.tell("hi")) for sender in senders)
+                await asyncio.gather(*asks)
+                await asyncio.sleep(2)
+                meanwhile = Counter(lines)
+                may_end.set()
+                await until_delivered(system)
+        assert meanwhile["ring"] < limits.MAX_RECEIVERS_OF_GROUP + LIMIT
+        assert meanwhile["hi"] == SENDERS
+        assert lines.count("ring") == SENDERS
+
+    in_virtual_time(scenario)
+
+
+@on_each_store
+async def test_a_channel_that_another_process_has_taken_over_stays_with_it(
+    first: ActorSystem, second: ActorSystem
+) -> None:
+    with slow_mails_held():
+        await send(first, "one", "slow")
+        channels = "SELECT sender, receiver, needs, holder FROM effactor_channels"
+        [row] = await query(first, channels)
+        lost = outbox.HeldChannel(*row)._replace(holder="an earlier holder")
+        await store_of(second).database.write(partial(outbox.move_to_backlog, [lost], 0.0))
+        assert await query(first, channels) == [row]
+
+
+def test_the_gauge_has_the_age_of_the_oldest_entry_even_if_that_is_in_a_backlog() -> None:
+    async def scenario() -> None:
+        async with replicas(1) as [system]:
+            with slow_mails_held():
+                await send_many(system, "slow")
+                await asyncio.sleep(30)
+                await send(system, "last", "slow")
+                await asyncio.sleep(10)
+                [age] = await outbox_of(system_of(system)).gauge("effactor.outbox.due.age")
+        assert age.value == pytest.approx(40, abs=1)
 
     in_virtual_time(scenario)
 

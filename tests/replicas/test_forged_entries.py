@@ -49,6 +49,16 @@ async def test_a_body_cannot_lead_to_a_server_that_its_entry_does_not_name(need:
     find_receiver.assert_not_called()
 
 
+@pytest.mark.parametrize("path", ["/virtual/another/a", "/virtual/diary", "/diary/a"])
+@simulated
+async def test_nor_to_an_actor_of_another_class(path: str) -> None:
+    async with replicas(1) as [system]:
+        await system.ask(ADA, read)
+        await forge(system, ["virtual", "diary"], path)
+        await asyncio.sleep(1)
+        assert await query(system, "SELECT state FROM effactor_outbox") == [("set_aside",)]
+
+
 @pytest.mark.parametrize(
     "need",
     [

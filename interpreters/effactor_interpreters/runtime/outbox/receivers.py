@@ -109,7 +109,10 @@ def _is_json(text: str) -> bool:
 def _is_path_for(need: Need, path: object) -> bool:
     """Return whether *path* is that of an actor which *need* describes."""
     if need.kind == "virtual":
-        return isinstance(path, str) and path.startswith(ROOT)
+        try:
+            return isinstance(path, str) and VirtualId.at(path).kind == need.name
+        except ValueError:
+            return False
     return path == need.name and (need.kind == "address" or need.name.startswith("/"))
 
 
