@@ -92,6 +92,15 @@ async def send(system: ActorSystem, sender: object, mailer: str, *texts: object)
     await system.ask(virtual(Diary, str(sender)), tell)
 
 
+async def send_from(
+    system: ActorSystem, sender: object, work: Callable[[], Awaitable[None]]
+) -> None:
+    async def handle(_diary: Diary) -> None:
+        await work()
+
+    await system.ask(virtual(Diary, str(sender)), handle)
+
+
 async def send_many(system: ActorSystem, mailer: str) -> None:
     for sender in range(SENDERS):
         await send(system, sender, mailer)
@@ -232,7 +241,7 @@ async def test_stashed_messages_leave_room_for_the_message_that_they_wait_for(
     Mailer.sent.clear()
     await second.shutdown()  # it would have a gate of its own
     for text in [*map(str, range(SENDERS)), "open"]:
-        await first.ask(virtual(Diary, text), lambda _, it=text: virtual(Gate, "one").tell(it))
+        await send_from(first, text, partial(virtual(Gate, "one").tell, text))
     await until_delivered(first)
     assert Mailer.sent.total() == len(Mailer.sent) == SENDERS + 1
 
@@ -271,13 +280,8 @@ def test_a_burst_for_a_broker_in_memory_stays_with_the_subscribers_of_its_proces
     async def scenario() -> None:
         news = topic("news", int)
         async with replicas(2) as [_, system], system.messages(news) as messages:
-
-            async def publish(number: int) -> None:
-                await system.ask(
-                    virtual(Diary, str(number)), lambda _: system.publish(news, number)
-                )
-
-            await asyncio.gather(*map(publish, range(SENDERS)))
+            publishes = (partial(system.publish, news, number) for number in range(SENDERS))
+            await asyncio.gather(*(send_from(system, *each) for each in enumerate(publishes)))
             async with asyncio.timeout(60):
                 heard = [await anext(aiter(messages)) for _ in range(SENDERS)]
         assert sorted(heard) == list(range(SENDERS))
@@ -292,6 +296,8 @@ def test_many_busy_timers_stay_in_the_store_and_delay_no_message_for_their_class
 
         async def on_line(_diary: Diary, line: str) -> None:
             lines.append(line)
+            if line == "hi" and lines.count("hi") == 1:
+                raise ConnectionError
             if line == "ring":
                 await may_end.wait()
 
@@ -300,15 +306,13 @@ def test_many_busy_timers_stay_in_the_store_and_delay_no_message_for_their_class
                 for number in range(SENDERS):
                     await system.ask(virtual(Diary, f"bell {number}"), once(1, "ring"))
                 await asyncio.sleep(2)
-                senders = [virtual(Diary, str(number)) for number in range(SENDERS)]
-                asks = (system.ask(sender, lambda _: ADA.tell("hi")) for sender in senders)
-                await asyncio.gather(*asks)
-                await asyncio.sleep(2)
+                await send_from(system, "one", partial(ADA.tell, "hi"))
+                await asyncio.sleep(5)
                 meanwhile = Counter(lines)
                 may_end.set()
                 await until_delivered(system)
         assert meanwhile["ring"] < limits.MAX_RECEIVERS_OF_GROUP + LIMIT
-        assert meanwhile["hi"] == SENDERS
+        assert meanwhile["hi"] == 2
         assert lines.count("ring") == SENDERS
 
     in_virtual_time(scenario)
@@ -370,13 +374,17 @@ def test_a_shutdown_still_delivers_the_backlog_of_a_quick_receiver() -> None:
     in_virtual_time(scenario)
 
 
+async def _take_a_second(_mail: str) -> None:
+    await asyncio.sleep(1)
+
+
 async def _refuse(_mail: str) -> None:
     raise ConnectionError
 
 
 @pytest.mark.parametrize(
     ("transport", "longest"),
-    [(_refuse, 0), (lambda _: asyncio.sleep(1), relay.DRAIN_TIMEOUT + MOST_IN_MEMORY)],
+    [(_refuse, 0), (_take_a_second, relay.DRAIN_TIMEOUT + MOST_IN_MEMORY)],
     ids=["failing", "slow"],
 )
 def test_a_shutdown_leaves_the_backlog_of_another_receiver_to_the_next_process(

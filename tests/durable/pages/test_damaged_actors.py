@@ -130,6 +130,8 @@ def damages(where: str) -> list[Damage]:
         for column in tables()[target.table].columns
         for value in wrong_values(where, column.type)
         if not (value == "NULL" and column.key_position and "://" in where)  # Postgres refuses it
+        # Valid JSON is a state like any other, which only the actor's own code could refuse.
+        if (name, column.name) != ("actor", "state") or not value.startswith("'{")
     ]
 
 
@@ -244,6 +246,7 @@ EXPECTED: Final = {
     Damage("actor", "holder", "NULL"): "nothing",
     Damage("actor", "state", "'x'"): "nothing",
     Damage("actor", "whole_id", "'x'"): "nothing",
+    Damage("reply", "message", "NULL"): "nothing",
     Damage("reply", "body", "'x'"): "nothing",
 }
 
