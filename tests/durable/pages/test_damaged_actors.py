@@ -13,13 +13,13 @@ from unittest import mock
 import pytest
 from effort import SEED, scaled
 from lease_rows import query, store_of
-from lives import DAY, engine_of, outsider
+from lives import DAY, engine_of, outsider, simulated
 from replicas.copies import Diary, once, read, replicas, until_delivered
 from ui_clients import mounted
 from waiting import TIMEOUT, until
 from wrong_values import wrong_values
 
-from effactor import ActorSystem, SendOptions, virtual
+from effactor import ActorSystem, SendOptions, VirtualActorRegistry, virtual
 from effactor.cli._main import main
 from effactor.interpreters import simulate
 from effactor.topics._errors import Undecodable
@@ -173,7 +173,7 @@ async def deliver(where: str, lines_at_risk: Sequence[str]) -> list[str]:
         with suppress(Undecodable):
             await system.ask(IDLE, "line", timeout=TIMEOUT, options=SendOptions(id="line"))
             await system.ask(IDLE, "another line", timeout=TIMEOUT)
-        await system.ask(HEALTHY, lambda _: None, options=SendOptions(id="another write"))
+        await system.ask(HEALTHY, tells(), options=SendOptions(id="another write"))
         ids = await system.persistent_ids(Diary)
         assert "healthy" in ids
         assert {type(each) for each in ids} == {str}
@@ -357,3 +357,14 @@ def test_an_actor_with_a_damaged_state_says_so_and_can_be_deleted(where: str) ->
             assert await system.ask(DAMAGED, "third", timeout=TIMEOUT) == ["third"]
 
     asyncio.run(scenario())
+
+
+@simulated
+async def test_the_timer_of_an_actor_whose_factory_makes_another_class_is_not_damaged() -> None:
+    class Journal(Diary, persistent="journal"): ...
+
+    async with replicas(1) as [system]:
+        VirtualActorRegistry(system, actors={Diary: Journal})
+        await system.ask(HEALTHY, once(1, "ring"))
+        await asyncio.sleep(2)
+        assert await system.ask(HEALTHY, read) == ["ring"]

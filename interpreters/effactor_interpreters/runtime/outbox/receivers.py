@@ -34,7 +34,7 @@ from effactor.topics._topic import Topic
 from effactor_interpreters.runtime.actors.finding import no_actor_error, receiver
 from effactor_interpreters.runtime.actors.virtual_actors import activations_of
 from effactor_interpreters.runtime.persistence.encoding import encoding_of
-from effactor_interpreters.runtime.persistence.persistent_classes import is_stable, stored_name
+from effactor_interpreters.runtime.persistence.persistent_classes import is_stable
 from effactor_interpreters.runtime.state.dead_letters import LATE
 from effactor_interpreters.runtime.topics.subscriptions import StoredPublisher
 from effactor_interpreters.runtime.topics.system_topics import Topics, topics_of
@@ -386,19 +386,15 @@ class Receivers:
     async def send_timer(self, need: Need, sender: str, entry: OutboxEntry) -> float | None:
         """Like `send`, for a timer. Return its interval in seconds, or None if it rings once."""
         timer = self._decode(_StoredTimer, entry.body)
-        if not _is_path_for(need, timer.path):
-            raise DamagedEntry("body")
-        if self._stored_key(need, timer.path) not in {sender, None}:
-            # The actor would not find the timer among its own, and would ignore its message.
-            raise DamagedEntry("sender")
         options = timer.options | {"id": entry.id}
         await self._tell(need, _StoredTell(timer.path, timer.message, options, None, timer.seed))
+        if self._stored_key(timer.path) not in {sender, None}:
+            # The actor has not found the timer among its own, and so has ignored the message.
+            raise DamagedEntry("sender")
         return timer.interval
 
-    def _stored_key(self, need: Need, path: str) -> str | None:
-        """Return the name of the row of the actor at *path*, or None if it is not persistent."""
-        if need.kind == "virtual":
-            return stored_name(need.name, path, None).key
+    def _stored_key(self, path: str) -> str | None:
+        """Return the name of an actor's row, or None unless the actor runs and is persistent."""
         cell = self._system.cells.get(path)
         configuration = None if cell is None else cell.configuration
         if configuration is None or configuration.persistence is None:
