@@ -474,6 +474,17 @@ class Forwarder(Stateless, persistent="forwarder"):
 FAULTS: set[str] = set()
 
 
+@simulated
+async def test_a_chain_of_stored_tells_keeps_its_keys() -> None:
+    async with process(actors=[Forwarder]):
+        await virtual(Forwarder, "ada").ask("timer bob eve cashier a")
+    async with lost_afterwards(), process(actors=[Forwarder, Cashier]):
+        await asyncio.sleep(60)
+    async with process(actors=[Forwarder, Cashier]):
+        await asyncio.sleep(60)
+    assert repeated() == {"a"}
+
+
 def test_without_a_restore_no_id_is_used_twice() -> None:
     """The forwarder "hub" gets many stored tells at once, so they share its commits."""
     KEYS.clear()

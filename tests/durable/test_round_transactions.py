@@ -12,7 +12,7 @@ from effactor_interpreters.durable.machine.state_machine import Ending
 from effactor_interpreters.durable.pruning import Cutoff
 from effactor_interpreters.durable.records.events import JournalEvent
 from effactor_interpreters.durable.records.programs import ProgramCall
-from effactor_interpreters.durable.records.signal_seeds import SignalSeed, with_seed
+from effactor_interpreters.durable.records.signal_seeds import SignalSeed, seed_in, with_seed
 from effactor_interpreters.durable.sql import (
     commands,
     inbox,
@@ -72,6 +72,10 @@ def waiting(tables: DirectTables) -> list[str]:
     return [item.body for item in tables.write(inbox.read_items("r"))]
 
 
+def seeds(tables: DirectTables) -> list[SignalSeed | None]:
+    return [seed_in(item.link) for item in tables.write(inbox.read_items("r"))]
+
+
 def cancel(tables: DirectTables) -> None:
     tables.write(inbox.send(NewItem("r", "cancel"), 2.0))
 
@@ -118,6 +122,33 @@ def test_a_later_round_begins_with_its_signal(tables: DirectTables) -> None:
     assert tables.value("events", "at") == 6
     assert tables.value("events", "body") == '["seed of a",[]]'
     assert waiting(tables) == ["a", "b"]
+    assert seeds(tables) == [SignalSeed("seed of a", 1), SignalSeed("seed b", 0)]
+
+
+@pytest.mark.parametrize("is_cancelled", [False, True])
+def test_a_signal_that_comes_after_the_end_of_its_round_is_stored_with_its_seed(
+    tables: DirectTables, is_cancelled: bool
+) -> None:
+    if is_cancelled:
+        cancel(tables)
+    assert end(tables) == []
+    ended = tables.write(rounds.lock("r"))
+    assert ended is not None
+    item = NewItem("r", "signal", "wanted", "b", seed="seed b")
+    tables.write(rounds.deliver_after_end(item, "b", ended, 6.0))
+    assert seeds(tables) == [SignalSeed("seed b", 0 if is_cancelled else 1)]
+    assert [each.at for each in tables.write(inbox.read_items("r"))] == [6]
+    assert tables.write(inbox.has_key("r", "b"))
+
+
+@pytest.mark.parametrize("is_at_once", [False, True])
+def test_a_round_whose_first_signal_has_lost_its_seed_gets_a_new_one(
+    tables: DirectTables, is_at_once: bool
+) -> None:
+    end(tables, [UNREAD._replace(detail="")], has_read=is_at_once)
+    send(tables, "b")
+    expected = '["spare seed",[""]]' if is_at_once else '["seed b",[]]'
+    assert tables.column("events", "body")[0] == expected
 
 
 @pytest.mark.parametrize("has_read", [False, True])
