@@ -85,6 +85,7 @@ def test_a_signal_to_an_unfinished_round_only_stores_its_start(tables: DirectTab
     assert send(tables, "a", OLD) == DeliveryOutcome(is_stored=True)
     assert tables.write(rounds.pending()) == [PendingRound("r", NEW, [])]
     assert tables.value("events", "body") == '["seed a",[""]]'
+    assert seeds(tables) == [SignalSeed("seed a", 1), SignalSeed("seed b", 0)]
     assert tables.value("runs", "started") == 1
     assert [item.at for item in tables.write(inbox.read_items("r"))] == [1, 2]
     assert tables.column("signal_keys", "at") == [1, 2]
