@@ -489,7 +489,7 @@ async def let_rounds_continue(durable: Durable, read: Callable[..., Awaitable[An
     """Send each round the signal that it waits for, once its run has left memory."""
     find_evicted = partial(execute, "SELECT 1 FROM effactor_runs WHERE owner IS NULL")
     for begun in range(1, ROUNDS):
-        await until(lambda begun=begun: len(TOTALS) == begun)
+        await until(lambda: len(TOTALS) == begun)  # noqa: B023 - it is awaited at once
         await until(partial(read, find_evicted))
         await durable.signal("tenant", "go")
 
