@@ -9,7 +9,7 @@ import asyncio
 import math
 import threading
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Literal
 
 import pytest
 from lease_rows import end_leases, query, store_of
@@ -202,6 +202,29 @@ async def test_a_handler_can_delete_its_state_and_stop_its_copy() -> None:
         for message in ("old", delete_and_stop, "a", "b"):
             await system.tell(ADA, message)
         assert await system.ask(ADA, read) == ["a", "b"]
+
+
+@pytest.mark.parametrize("mode", ["graceful", "after_current"])
+@pytest.mark.parametrize("kind", ["simulated", "file"])
+def test_a_stop_while_a_message_finds_the_state_deleted_keeps_the_order_of_messages(
+    mode: Literal["graceful", "after_current"], kind: str, tmp_path: Path
+) -> None:
+    async def scenario(store: str) -> None:
+        async with replicas(2, store) as (first, second):
+            await first.ask(ADA, "old")
+            slow = SlowHandler(delete)
+            await slow.begin(second)
+            await first.tell(ADA, "a")
+            await until_wanted(first)
+            await first.tell(ADA, "b")
+            await first.run_free(ADA.free_stop(mode))
+            await slow.end()
+            assert await first.ask(ADA, read) == ["a", "b"]
+
+    if kind == "simulated":
+        simulated(scenario)(SERVER)
+    else:
+        asyncio.run(scenario(str(tmp_path / "shop.db")))
 
 
 # ---------------------------------------------------------------- handlers that fail

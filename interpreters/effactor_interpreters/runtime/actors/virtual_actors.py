@@ -192,7 +192,12 @@ class Activation:
         if self._failure is not None:
             self._fail(envelope)
             return True
-        self._pending.append(envelope)
+        is_stashed = getattr(envelope, "stashed", False)  # it is not set until handling begins
+        if is_stashed and cell.actor.__effactor_persistent__:
+            # It has found the state deleted. The stop may already have moved later messages here.
+            self._pending.insert(0, envelope)
+        else:
+            self._pending.append(envelope)
         if reply is not None and cell.own_router is not None and cell.own_router.busy:
             cell.system.loop.call_soon(self._serve_awaited_asks)
         return True
