@@ -377,6 +377,17 @@ async def test_the_tells_of_an_actor_whose_versions_begin_again_are_no_repetitio
     assert await second.ask(BOB, read) == ["bye"] * 3
 
 
+@on_each_store
+async def test_pruning_keeps_an_empty_row_until_its_lease_has_expired(
+    first: ActorSystem, second: ActorSystem
+) -> None:
+    await first.ask(ADA, delete)
+    for expires, rows in ((1e12, [("diary/ada",)]), (1.0, [])):
+        await query(first, "UPDATE effactor_actors SET holder = 'other', expires = $1", expires)
+        await store_of(second).prune(2.0)
+        assert await query(first, ROWS) == rows
+
+
 @pytest.mark.parametrize("receiver", ["/mailer", "topic orders", "program ship"])
 @simulated
 async def test_a_message_that_was_set_aside_outlasts_a_deletion_and_keeps_its_senders_row(
