@@ -5,6 +5,7 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
+import psycopg
 import pytest
 from fragments import fragment
 from persistent_counter import Counter
@@ -49,7 +50,7 @@ async def test_a_running_service_connects_with_the_new_password_of_its_file(
 
         sql("ALTER ROLE shop PASSWORD 'the-new-password'")
         await system.publish(NEWS, "on an open connection")
-        with pytest.raises(StoreFailed, match="check the user and the password"):
+        with pytest.raises(StoreFailed, match="the password in the file /"):
             async with ActorSystem(store=url):
                 pass
 
@@ -60,3 +61,20 @@ async def test_a_running_service_connects_with_the_new_password_of_its_file(
         assert await add() == 2
         assert await runs.run(greet(), id="r") == "HELLO"
         await system.publish(NEWS, "on a new connection")
+
+
+@pytest.mark.parametrize("character", [":", "\\"])
+async def test_the_driver_does_not_read_the_escapes_of_a_password_file(
+    postgres_server: PostgresNode, tmp_path: Path, character: str
+) -> None:
+    """If this fails, the guide can drop its advice to avoid these characters."""
+    role = f"escapes_{ord(character)}"
+    postgres_server.sql(f"CREATE ROLE {role} LOGIN PASSWORD 'a{character}b'")
+    file = tmp_path / "pgpass"
+    file.write_text(f"*:*:*:{role}:a\\{character}b", encoding="utf-8")
+    file.chmod(0o600)
+    url = f"postgresql://{role}@127.0.0.1:{postgres_server.port}/postgres?passfile={file}"
+    psycopg.connect(url).close()
+    with pytest.raises(StoreFailed, match="password authentication failed"):
+        async with ActorSystem(store=url):
+            pass

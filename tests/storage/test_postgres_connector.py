@@ -247,6 +247,24 @@ def test_connect_timeout_also_comes_from_the_environment_and_from_django(
     assert [postgres.settings_of("test", url).connect_timeout for url in urls] == [7, 3, None]
 
 
+@pytest.mark.parametrize("argument", ["store", "broker"])
+@pytest.mark.parametrize(
+    ("rest", "words"),
+    [
+        ("a,b/shop?target_session_attrs=readwrite", "must be one of any, read-write, "),
+        ("a/shop?target_session_attrs=readwrite", "must be one of any, read-write, "),
+        ("a:1,b:2,/shop", "remove the extra comma"),
+        ("a,,b/shop", "remove the extra comma"),
+        ("/shop?host=a,b,", "remove the extra comma"),
+    ],
+)
+async def test_a_malformed_choice_of_hosts_is_refused(argument: str, rest: str, words: str) -> None:
+    options: dict[str, Any] = {argument: f"postgresql://{rest}"}
+    with pytest.raises(ValueError, match=words):
+        async with ActorSystem(**options):
+            pass
+
+
 def test_a_connect_timeout_that_is_no_number_is_refused() -> None:
     with pytest.raises(ValueError, match=r"connect_timeout in the URL.*number of seconds"):
         postgres.settings_of("test", f"{THREE_HOSTS}?connect_timeout=5s")

@@ -23,6 +23,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple, final
 from urllib.parse import parse_qs, unquote
 
 from effactor_interpreters.storage.loop_time import LoopTimeout
+from effactor_interpreters.storage.postgres_passwords import WRONG_PASSWORD, PasswordRefused
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -37,6 +38,7 @@ _DEFAULT_PORT: Final = "5432"
 _HOST_AND_PORT: Final = re.compile(r"(?P<name>\[.+\]|[^:]+|.+)(?::(?P<port>\d*))?")
 # SQLSTATE prefixes of a server that cannot serve anybody now: a network error, a start or shutdown.
 _UNAVAILABLE: Final = ("08", "57P")
+_SESSION_KINDS: Final = ("any", "read-write", "read-only", "primary", "standby", "prefer-standby")
 
 
 class Host(NamedTuple):
@@ -53,23 +55,52 @@ class _Target(NamedTuple):
     session_attributes: str | None
 
 
+class _HostList(NamedTuple):
+    """The hosts as they are written, and the ports of `?port=` if those apply."""
+
+    entries: list[str]
+    ports: list[str]
+
+
+def _host_list_of(url: str) -> _HostList:
+    address, _, query_text = url.partition("://")[2].partition("?")
+    query = parse_qs(query_text)
+    listed = address.partition("/")[0].rpartition("@")[2]
+    if listed:
+        return _HostList([unquote(entry) for entry in listed.split(",")], [])
+    # SQLAlchemy repeats `host=` for each host, and libpq separates the hosts with commas.
+    from_environment = "" if "service" in query else os.environ.get("PGHOST", "")
+    entries = ",".join(query.get("host", [from_environment])).split(",")
+    return _HostList(entries, query.get("port", [""])[-1].split(","))
+
+
+def _wanted_session_of(url: str) -> str:
+    query = parse_qs(url.partition("?")[2])
+    return query.get("target_session_attrs", [os.environ.get("PGTARGETSESSIONATTRS") or "any"])[-1]
+
+
+def check_hosts(where: str, url: str) -> None:
+    """Raise `ValueError` for the mistakes in the choice of hosts that asyncpg reports obscurely."""
+    entries = _host_list_of(url).entries
+    if len(entries) > 1 and not all(entries):
+        raise ValueError(
+            f"{where}: the list of hosts in the URL, or in PGHOST, has an empty entry; remove the "
+            "extra comma"
+        )
+    if _wanted_session_of(url) not in _SESSION_KINDS:
+        raise ValueError(
+            f"{where}: target_session_attrs in the URL, or PGTARGETSESSIONATTRS, must be one of "
+            f"{', '.join(_SESSION_KINDS)}"
+        )
+
+
 def hosts_of(url: str) -> list[Host]:
     """Return the hosts before the URL's path, or else those of its query, or else of `PGHOST`.
 
     The list is empty if asyncpg must find the hosts itself, as in a service file, or if they are
     malformed, which asyncpg reports.
     """
-    address, _, query_text = url.partition("://")[2].partition("?")
-    query = parse_qs(query_text)
-    listed = address.partition("/")[0].rpartition("@")[2]
-    ports: list[str] = []
-    if listed:
-        entries = [unquote(entry) for entry in listed.split(",")]
-    else:
-        # SQLAlchemy repeats `host=` for each host, and libpq separates the hosts with commas.
-        from_environment = "" if "service" in query else os.environ.get("PGHOST", "")
-        entries = ",".join(query.get("host", [from_environment])).split(",")
-        ports = query.get("port", [""])[-1].split(",")
+    entries, ports = _host_list_of(url)
     if not any(ports):
         ports = (os.environ.get("PGPORT") or _DEFAULT_PORT).split(",")
     if len(ports) == 1:
@@ -89,8 +120,7 @@ def _targets_of(url: str) -> list[_Target]:
     hosts = hosts_of(url)
     if len(hosts) <= 1:
         return [_Target(None, None)]
-    query = parse_qs(url.partition("?")[2])
-    wanted = query.get("target_session_attrs", [os.environ.get("PGTARGETSESSIONATTRS")])[-1]
+    wanted = _wanted_session_of(url)
     # For this value asyncpg would accept any single host, so we ask each host for a standby first.
     rounds = ["standby", "any"] if wanted == "prefer-standby" else [None]
     return [_Target(host, attributes) for attributes in rounds for host in hosts]
@@ -157,6 +187,8 @@ class Connector:
                 return await self._attempt(index, seconds)
             except Exception as error:
                 sqlstate = getattr(error, "sqlstate", None)
+                if sqlstate == WRONG_PASSWORD:
+                    raise PasswordRefused(error, self._url) from None
                 if len(indexes) == 1 or (sqlstate and not sqlstate.startswith(_UNAVAILABLE)):
                     raise
                 errors[index] = error
