@@ -90,6 +90,18 @@ async def test_a_lease_is_shown_in_the_first_handler_of_an_actor(where: str) -> 
     assert holder not in await read(where, "actors?id=b")
 
 
+async def test_an_actor_in_its_first_handler_is_listed_only_under_its_own_name(where: str) -> None:
+    async with hanging_service(where):
+        pass
+    await change_leases(where, "name = 'wish/ada'")
+    of_carts = await read(where, "actors?name=cart")
+    assert "wish/ada" not in of_carts
+    assert "cart wish" in of_carts  # the choice of names
+    of_wishes = await read(where, "actors?name=wish")
+    assert "wish/ada No state yet" in of_wishes
+    assert "No actor has stored" not in of_wishes
+
+
 async def test_the_lease_of_a_killed_process_is_shown_as_expired(where: str) -> None:
     async with hanging_service(where, "tea") as holder:
         pass

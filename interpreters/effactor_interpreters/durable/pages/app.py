@@ -252,7 +252,7 @@ class RunsApp:
         after = request.query_params.get("after", "")
         now = self._engine.now()
         actors = await stored_actors.read_actors(database, kind, prefix, after, now)
-        without_state = await stored_actors.read_held_without_state(database, prefix, now)
+        without_state = await stored_actors.read_held_without_state(database, kind, prefix, now)
         return await self._page(
             "actors",
             kinds=kinds,
