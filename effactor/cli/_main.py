@@ -33,7 +33,9 @@ _SECTIONS: Final = {
         "flow": _Subcommand("_flow", "Check and draw flows in YAML or JSON."),
     },
     "Durable runs and persistent actors": {
-        "runs": _Subcommand("_runs", "Show, signal, cancel, check and prune durable runs."),
+        "runs": _Subcommand(
+            "_runs", "Show, signal and check runs; prune runs and actors' replies."
+        ),
         "ui": _Subcommand("_ui", "Show and repair durable runs in a browser."),
         "migrations": _Subcommand(
             "_migrations", "Print the SQL for effactor's tables on Postgres."
@@ -63,6 +65,8 @@ class _LazyGroup(click.Group):
     def resolve_command(
         self, ctx: click.Context, args: list[str]
     ) -> tuple[str | None, click.Command | None, list[str]]:
+        if args[0] == "prune":
+            ctx.fail("No such command 'prune'; use `effactor runs prune`, also for actors.")
         name, command, other_args = super().resolve_command(ctx, args)
         if name is not None:
             module = import_module(f"{__package__}.{_COMMANDS[name].module}")

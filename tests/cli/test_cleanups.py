@@ -82,6 +82,9 @@ def test_fail_asks_nothing_if_it_skips_nothing(shell: Shell) -> None:
     prepare("step")
     said = runs(shell, "fail", "step-1")
     assert said.status == 0
+    assert said.out.startswith(
+        "fail: stored; a worker will run any remaining cleanup, and then end"
+    )
     assert said.err == ""
 
 

@@ -13,7 +13,9 @@ from replicas.copies import ADA, every, once
 from waiting import until
 
 from effactor import ActorSystem, virtual
+from effactor.cli._run_databases import run_on_database
 from effactor_interpreters.runtime.outbox import channel_delivery
+from effactor_interpreters.storage.transactions import Transaction, execute
 
 if TYPE_CHECKING:
     from shell import Shell
@@ -92,3 +94,24 @@ def test_stored_timers_are_listed_with_their_due_times_and_can_be_discarded(
     assert never.startswith("9999-12-31")
     assert shell.effactor("outbox", "discard", store, job.split()[3]).status == 0
     assert shell.effactor("outbox", "list", store).out == f"{never}\n"
+
+
+def test_an_entry_with_an_error_comes_before_older_entries_that_only_wait(
+    shell: Shell, store: str
+) -> None:
+    async def set_timers() -> None:
+        async with ActorSystem(store=store) as system:
+            await system.ask(ADA, once(3600, "ring", "older"))
+            await system.ask(ADA, once(7200, "ring", "newer"))
+
+    def make_both_due_and_fail_the_newer() -> Transaction[None]:
+        yield from execute("UPDATE effactor_channels SET expires = 0")
+        yield from execute("UPDATE effactor_outbox SET at = at - 86400")
+        yield from execute("UPDATE effactor_outbox SET error = 'no' WHERE receiver LIKE '%newer'")
+
+    asyncio.run(set_timers())
+    run_on_database(
+        store, lambda each: each.engine.database.write(make_both_due_and_fail_the_newer)
+    )
+    first = shell.effactor("outbox", "list", store, "--limit", "1").out
+    assert re.fullmatch(r".* waiting .* timer newer\n    no\n", first)

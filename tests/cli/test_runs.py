@@ -414,6 +414,7 @@ def test_no_command_creates_tables_or_shows_the_password(
 ) -> None:
     for command, error in {
         f"list {postgres_url}": "has no tables of effactor",
+        f"prune {postgres_url}?schema=walets --older-than 1": "of effactor in the schema walets;",
         f"signal {postgres_url} a b": "has no tables of effactor",
         f"prune shop.db --older-than 1 --store {postgres_url}": "has no tables of effactor",
         f"list {postgres_url.replace('sesame', 'sesame2')}": "check the user and the password",

@@ -130,6 +130,7 @@ def files(shell: Shell) -> None:
         ("dry-run stall:nap --format svg", "effactor dry-run: invalid value for '--format': 'svg"),
         # commands and options
         ("simulat stall:scenario", "effactor: no such command 'simulat'"),
+        ("prune shop.db", "effactor: no such command 'prune'; use `effactor runs prune`"),
         ("run stall:nap --inptu orders.jsonl", "effactor run: no such option"),
         ("run stall:nap twice", "effactor run: got unexpected extra argument (twice)"),
     ],
