@@ -163,11 +163,12 @@ def test_actors_alone_move_into_a_schema_and_the_old_setting_then_fails(
     tmp_path: Path, postgres_url: str
 ) -> None:
     file = tmp_path / "shop.db"
-    url = f"{postgres_url}?sslmode=prefer&schema=my-shop"
+    options = "sslmode=prefer&schema=my-shop&pool_size=3&prepared_statements=off&connect_timeout=30"
+    url = f"{postgres_url}?{options}".replace("postgresql:", "postgresql+asyncpg:")
     note(file, "first")
     assert move(tmp_path, url) == ""
     assert note(url, "second") == 2
-    with pytest.raises(StoreFailed, match="not a file of effactor"):
+    with pytest.raises(StoreFailed, match=r"not a file of effactor;.*the store has moved"):
         note(file, "with the old setting")
     assert "was moved before" in move(tmp_path, f"{postgres_url}?schema=again")
 
@@ -246,11 +247,19 @@ def test_it_creates_no_missing_file_and_changes_no_foreign_file(
     tmp_path: Path, postgres_url: str
 ) -> None:
     file = tmp_path / "shop.db"
-    assert move(tmp_path, postgres_url) != ""
+    assert move(tmp_path, postgres_url).startswith("cannot read")
     assert not file.exists()
 
     on_file(file, "PRAGMA journal_mode = WAL")
     on_file(file, CREATE_OWN_TABLE)
     content = file.read_bytes()
-    assert move(tmp_path, postgres_url) != ""
+    assert move(tmp_path, postgres_url).startswith("cannot read")
     assert file.read_bytes() == content
+
+
+def test_a_wrong_url_or_a_missing_argument_gets_no_traceback(shop: Path, postgres_url: str) -> None:
+    for url in (f"{postgres_url}?pol_size=3", f"{postgres_url}_missing", "shop"):
+        assert move(shop, url).startswith("cannot connect")
+    command = [sys.executable, SCRIPT, "shop.db"]
+    ended = subprocess.run(command, cwd=shop, capture_output=True, timeout=TIMEOUT, check=False)
+    assert ended.stderr.startswith(b"usage: ")

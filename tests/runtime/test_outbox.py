@@ -759,6 +759,7 @@ async def test_a_living_process_keeps_its_channel_and_reports_a_delivery_that_ha
         await asyncio.sleep(70)
         assert got_by_other == []
         assert "sender/s has waited 60 s for /inbox to take" in caplog.text
+        assert "slow or hangs, and `system.dump()`" in caplog.text
 
 
 @simulated

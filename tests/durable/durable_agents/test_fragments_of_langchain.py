@@ -28,7 +28,8 @@ if TYPE_CHECKING:
 
 pytestmark = pytest.mark.process
 
-Checkpoints = define(file_of("agents/checkpoints.md", "langchain_clerk.py"))["Checkpoints"]
+EXAMPLE = file_of("agents/checkpoints.md", "langchain_clerk.py")
+Checkpoints = define(EXAMPLE)["Checkpoints"]
 MODEL_LINES = ways_of(fragment("agents/checkpoints.md", 'await checkpoint("model"'))
 
 
@@ -143,6 +144,16 @@ async def test_the_middleware_of_the_guide_repeats_only_the_call_in_flight(engin
     await in_two_lives(engine, lambda: ask_clerk("30+30 40 50"))
     assert list(OUTSIDE.paid.values()) == [30, 30, 40, 50]
     assert OUTSIDE.requests == 4
+
+
+async def test_the_model_of_the_guide_continues_in_a_new_process(engine: Engine) -> None:
+    async def body() -> None:
+        new_model = define(EXAMPLE)["model"]
+        clerk = create_agent(new_model, [pay], middleware=[Checkpoints()])
+        await clerk.ainvoke({"messages": [("user", "Pay 30 and 40 euros.")]})
+
+    await in_two_lives(engine, body)
+    assert list(OUTSIDE.paid.values()) == [30, 40]
 
 
 @pytest.mark.parametrize("stream_mode", [None, "messages"])
