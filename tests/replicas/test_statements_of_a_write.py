@@ -63,7 +63,8 @@ async def test_a_lone_write_takes_the_lease_and_saves_and_does_nothing_else(
 
 @on_each_store
 async def test_setting_an_equal_periodic_timer_again_takes_two_more_statements(
-    first: ActorSystem, _second: ActorSystem
+    first: ActorSystem, second: ActorSystem
 ) -> None:
-    await first.ask(ADA, every(DAY))
+    await first.ask(ADA, "starts the copy")
+    await second.ask(ADA, every(DAY))
     assert len(await statements_of_ask(first, every(DAY))) == 3 + 2
