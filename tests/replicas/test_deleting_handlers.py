@@ -239,6 +239,7 @@ class DeleteAndRaise(Message[None, DeclinedError]):
         self.error = error
 
     def __call__(self, diary: Diary) -> None:
+        diary.lines.append("dropped")
         diary.context.delete_state()
         raise self.error
 
