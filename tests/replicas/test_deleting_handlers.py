@@ -86,6 +86,17 @@ async def test_each_copy_begins_anew_after_a_deletion(
 
 
 @simulated
+async def test_a_copy_that_has_started_empty_and_has_only_read_the_state_does_not_keep_it() -> None:
+    async with replicas() as (first, second):
+        reading = await second.spawn(Diary, "one")
+        deleting = await first.spawn(Diary, "one")
+        await deleting.ask("old")
+        assert await reading.ask(read) == ["old"]
+        await deleting.ask(delete)
+        assert await reading.ask(read) == []
+
+
+@simulated
 async def test_a_copy_that_has_only_loaded_the_state_at_its_start_does_not_keep_it() -> None:
     async with replicas() as (first, second):
         deleting = await first.spawn(Diary, "one")
@@ -135,7 +146,7 @@ async def test_a_deletion_is_no_failure_of_the_actor(caplog: pytest.LogCaptureFi
         for line in "abc":
             await diary.tell(line)
             assert await diary.ask(delete) == [line]
-        assert clock() - began < 60
+        assert clock() - began < 1
     assert events == []
     assert not caplog.text
 
@@ -174,13 +185,14 @@ async def test_a_new_object_that_fails_to_start_is_tried_again_at_the_next_messa
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     async with replicas(1, str(tmp_path / "shop.db")) as [system]:
-        await system.ask(ADA, "old")
-        await system.ask(ADA, delete)
+        diary = await system.spawn(Diary, "one")
+        await diary.ask("old")
+        await diary.ask(delete)
         with monkeypatch.context() as patch:
             patch.setattr(Diary, "on_started", lambda _: 1 / 0)
             with pytest.raises(ZeroDivisionError):
-                await system.ask(ADA, "refused")
-        assert await system.ask(ADA, "new") == ["new"]
+                await diary.ask("refused")
+        assert await diary.ask("new") == ["new"]
 
 
 async def test_a_shutdown_handles_the_messages_behind_a_deletion(tmp_path: Path) -> None:
