@@ -35,6 +35,7 @@ from effactor.durable import Durable
 from effactor.interpreters import simulate
 from effactor.programs import Again, free_cron, free_start, step_key
 from effactor_interpreters.storage import outbox
+from effactor_interpreters.storage.message_seeds import DerivedIds
 from effactor_interpreters.storage.transactions import execute
 
 if TYPE_CHECKING:
@@ -472,6 +473,24 @@ class Forwarder(Stateless, persistent="forwarder"):
 
 
 FAULTS: set[str] = set()
+
+
+@simulated
+async def test_the_sends_of_a_handler_are_numbered_as_in_earlier_releases(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    # A backup may be restored under a later release, which must derive the same ids.
+    sends: set[tuple[str, int]] = set()
+    identity = DerivedIds.identity
+
+    def noted_identity(ids: DerivedIds) -> str:
+        sends.add((ids.target, ids.count_before))
+        return identity(ids)
+
+    monkeypatch.setattr(DerivedIds, "identity", noted_identity)
+    async with shop() as durable:
+        await durable.run(ask_billing("a", None), id="r")
+    assert {count for target, count in sends if target == "tell /virtual/cashier/one"} == {0, 1, 2}
 
 
 @simulated

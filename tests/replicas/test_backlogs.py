@@ -190,6 +190,30 @@ def test_a_receiver_that_is_down_is_tried_by_few_of_its_senders_and_delays_nobod
     in_virtual_time(scenario)
 
 
+def test_messages_that_wait_for_a_failed_restart_still_count_towards_the_limit(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    async def scenario() -> None:
+        back_at = clock() + 30
+
+        async def connect(_: object) -> None:
+            if clock() < back_at:
+                raise ConnectionError
+
+        use_transport(connect)
+        monkeypatch.setattr(Mailer, "on_restart", staticmethod(connect))
+        async with replicas(1) as [system]:
+            mailer = await system.spawn(Mailer, "post")  # a virtual actor would stop, not wait
+            for sender in range(SENDERS):
+                await send_from(system, sender, partial(mailer.tell, str(sender)))
+                await asyncio.sleep(1)
+            assert in_memory(system) <= MOST_IN_MEMORY
+            await asyncio.sleep(100)
+            assert len(Mailer.sent) == SENDERS
+
+    in_virtual_time(scenario)
+
+
 @pytest.mark.parametrize(
     ("error", "mailers"), [(ValueError, ["one"] * 8), (ConnectionError, list("abcdefgh"))]
 )
