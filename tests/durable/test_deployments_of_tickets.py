@@ -36,13 +36,12 @@ EXAMPLE = Path(demo_kill.__file__).parent
 REQUESTS_PER_VERSION = 80
 FOR_CHECK = """
 from effactor.programs import free_patched
-from seats import Look
 
 SHARED = {"payments": Payments(None)}
 ACTORS = [Seat]
 """
-HOLD = "    yield from free_ask(seat, Hold(order.id)).retry(UNTIL_ANSWERED)\n"
-LOOK = "yield from free_ask(seat, Look()).retry(UNTIL_ANSWERED)\n"
+HOLD = "    yield from free_ask(seat, Seat.hold(order.id)).retry(UNTIL_ANSWERED)\n"
+LOOK = "yield from free_ask(seat, Seat.look()).retry(UNTIL_ANSWERED)\n"
 VERSION_2 = {
     "exponential(1, factor=4": "exponential(0.5, factor=2",
     "order.card, PRICE).refine(Declined, NoAnswer)": (

@@ -44,6 +44,7 @@ from effactor_interpreters.storage.transactions import execute
 
 if TYPE_CHECKING:
     from collections.abc import Callable
+    from datetime import datetime
 
     from effactor.durable import Durable
 
@@ -89,7 +90,6 @@ class Account(Actor[str], persistent="account"):
     @override
     def on_receive(self, message: str) -> int:
         if message != COUNT:
-            MODELS[-1].first_attempts.setdefault(message, time.time())
             self.charges += 1
         return self.charges
 
@@ -121,8 +121,18 @@ async def charge(name: str, first_outcomes: list[str], periods: int = 0) -> str:
     return outcome
 
 
+def noting_start(name: str, step: Program[Any, Any]) -> Program[Any, Any]:
+    """Note when the run begins *step*. Its message leaves later if another branch gets stuck."""
+
+    def note(now: datetime) -> None:
+        MODELS[-1].first_attempts.setdefault(name, now.timestamp())
+
+    return free_now().map(note).then(step)
+
+
 def attempt(name: str, *first_outcomes: str, periods: int = 0) -> Program[Any, Any]:
-    return free_call(charge, name, list(first_outcomes), periods).refine(BusyError)
+    call = free_call(charge, name, list(first_outcomes), periods)
+    return noting_start(name, call.refine(BusyError))
 
 
 def nap(periods: int) -> Program[None]:
@@ -152,7 +162,7 @@ def ask_with_own_id(name: str, periods: int) -> Program[Any, Any]:
         return fail("pending") if was_first else nap(0)
 
     ask = free_ask(virtual(Account, name), name, options=SendOptions(id=f"charge {name}"))
-    return with_pauses(ask.bind(check), periods)
+    return with_pauses(noting_start(name, ask).bind(check), periods)
 
 
 KINDS: Final[dict[str, Callable[[str, int], Program[Any, Any]]]] = {
@@ -265,7 +275,6 @@ async def operate(seed: int) -> None:
         while await durable.runs("running") or await durable.runs("stuck"):
             await resume_all(durable)
             await asyncio.sleep(TICK)
-        del model.first_attempts["bystander"]
         charges = {name: await virtual(Account, name).ask(COUNT) for name in model.first_attempts}
     assert charges == dict.fromkeys(charges, 1)
 

@@ -272,8 +272,13 @@ async def test_a_step_that_reaches_its_stored_calls_first_logs_nothing(
 ) -> None:
     async def body() -> None:
         await checkpoint("pay", pay, 1)
+        # The tasks may begin in any order, so each takes the next invoice when it begins.
         invoices = [2] if OUTSIDE.attempt == 1 else [2, 3]
-        await asyncio.gather(*(checkpoint("pay", pay, each) for each in invoices))
+
+        async def pay_next() -> None:
+            await checkpoint("pay", pay, invoices.pop(0))
+
+        await asyncio.gather(*(pay_next() for _ in invoices))
 
     await in_two_lives(body)
     assert "is repeated" not in caplog.text
