@@ -34,6 +34,7 @@ from waiting import until
 from effactor import (
     Actor,
     ActorSystem,
+    AllForOneStrategy,
     Do,
     Message,
     OneForOneStrategy,
@@ -54,6 +55,8 @@ from effactor.schedules import exponential
 if TYPE_CHECKING:
     from collections.abc import Callable
     from pathlib import Path
+
+    from effactor.actors import MiddlewareContext, Next
 
 ROWS = "SELECT name FROM effactor_actors WHERE name = 'diary/ada'"
 SENDERS = "SELECT sender FROM effactor_outbox UNION ALL SELECT sender FROM effactor_channels"
@@ -179,6 +182,44 @@ async def test_a_new_object_after_a_deletion_runs_no_hook_of_a_restart(deleter: 
         await (diary.ask(delete) if deleter == "handler" else system.delete_state(diary))
         assert await diary.ask("new") == ["new"]
         assert hooks == ["on_started", "on_stopped", "on_started"]
+
+
+@simulated
+async def test_a_restart_that_overtakes_the_new_object_after_a_deletion_is_enough() -> None:
+    hooks: list[str] = []
+
+    class Lingering(Middleware):
+        async def on_receive(self, ctx: MiddlewareContext, message: object, next_fn: Next) -> Any:
+            try:
+                return await next_fn(ctx, message)
+            finally:
+                await asyncio.sleep(2)
+
+    class Hooked(Diary, persistent="hooked-diary"):
+        def on_started(self) -> None:
+            hooks.append("on_started")
+
+        def on_restart(self, error: BaseException) -> None:
+            hooks.append("on_restart")
+
+    class Parent(Actor[None]):
+        def supervisor_strategy(self) -> AllForOneStrategy:
+            return AllForOneStrategy()
+
+        async def on_receive(self, message: None) -> list[Any]:
+            diary = await self.context.spawn(Hooked, "one", middlewares=[Lingering()])
+            return [diary, await self.context.spawn(Diary, "two")]
+
+    async with replicas(1) as [system]:
+        parent = await system.spawn(Parent, "parent")
+        diary, sibling = await parent.ask(None)
+        await diary.ask(delete)
+        await diary.tell("new")
+        await asyncio.sleep(1)  # the message has found the state deleted, and is in the middleware
+        with pytest.raises(ZeroDivisionError):
+            await sibling.ask(lambda _: 1 / 0)
+        assert await diary.ask(read, timeout=60) == ["new"]
+        assert hooks == ["on_started", "on_restart", "on_started"]
 
 
 async def test_a_new_object_that_fails_to_start_is_tried_again_at_the_next_message(
