@@ -58,7 +58,7 @@ class AsyncpgConnection(Protocol):
     async def fetchmany(
         self, query: str, arguments: Sequence[Sequence[object]], /
     ) -> Sequence[Row]:
-        """Run a statement once per argument tuple, and return all rows. New in asyncpg 0.30."""
+        """Run a statement once per argument tuple, and return all rows."""
         ...
 
     def transaction(self) -> AbstractAsyncContextManager[object]:

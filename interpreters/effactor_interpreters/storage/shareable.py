@@ -1,0 +1,66 @@
+"""`Shareable`: marks a transaction that may share its round trips and its commit with others.
+
+Under load, Postgres runs shareable transactions of one kind as the members of one transaction: see
+postgres_batches.py. Locks do not keep those members apart, and each sees what the others have
+written so far. So marking a transaction is a promise:
+
+* It changes no row that a transaction of the same kind, but with another key, reads or changes.
+* The only exception is a statement with `{AFTER_NEIGHBORS}`, which waits until the other members
+  have finished with their own rows. So the end of a child run may write to its parent's row.
+
+A transaction that cannot keep this promise is not shared. That is so for all that touch permits,
+because the runs of one limit meet in its rows.
+
+tests/storage/test_serial_order.py checks each kind: random members must leave the same tables and
+results as if they had run one after another. It fails for a kind that it does not know.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from enum import Enum, auto
+from typing import TYPE_CHECKING, Generic, TypeAlias, final
+
+from effactor._internal.typevars import A
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from effactor_interpreters.storage.transactions import Transaction
+
+Key: TypeAlias = str | tuple[str, str]
+"""Names the rows of a transaction: a run's id, an actor's name, or a sender and its receiver."""
+
+
+class Kind(Enum):
+    """What a shareable transaction does. Only transactions of one kind run together."""
+
+    READ_REQUESTS = auto()
+    READ_ARRIVALS = auto()
+    READ_JOURNAL = auto()
+    START_RUN = auto()
+    APPEND_TO_JOURNAL = auto()
+    RELEASE_RUN = auto()
+    END_RUN = auto()
+
+    TAKE_ACTOR = auto()
+    SAVE_ACTOR = auto()
+    RELEASE_ACTOR = auto()
+    FIND_TIMER = auto()
+    # An actor's commit locks its timers before its other channels. A batch with both sorts of
+    # channels would lock them in another order, and could deadlock with that commit.
+    ADVANCE_TIMER = auto()
+    ADVANCE_CHANNEL = auto()
+
+
+@final
+@dataclass(slots=True)
+class Shareable(Generic[A]):
+    """Creates a transaction, like *make* does. Pass it to a `Database` in place of *make*."""
+
+    kind: Kind
+    key: Key
+    make: Callable[[], Transaction[A]]
+
+    def __call__(self) -> Transaction[A]:
+        return self.make()
