@@ -128,6 +128,27 @@ def awaiting_ancestors(runs: list[str]) -> Transaction[dict[str, list[str]]]:
     return ancestors
 
 
+class EndedRun(NamedTuple):
+    """The result of `end_run`.
+
+    Attributes:
+        unread_signals: The names of all signals that the run has not read.
+        at_parent: The exit in the inbox of the run's parent, if a parent was waiting for it.
+    """
+
+    unread_signals: list[str]
+    at_parent: list[StoredItem]
+
+
+def end_run(
+    update: journal.RunUpdate, ending: Ending, number: int, unread_signals: list[str], now: float
+) -> Transaction[EndedRun]:
+    """Store a run's end as `journal.end` does, and send its exit to the parent that awaits it."""
+    all_unread = yield from journal.end(update, ending, number, unread_signals, now)
+    at_parent = yield from notify_parents([update.ownership.run], ending.body, now)
+    return EndedRun(all_unread, at_parent)
+
+
 def notify_parents(runs: list[str], exit_body: str, now: float) -> Transaction[list[StoredItem]]:
     """Send *exit_body* to each parent that is waiting for one of the ended *runs*."""
     rows = yield from execute_many(_STOP_AWAITING, [(run,) for run in runs])
