@@ -77,12 +77,16 @@ TARGETS_OF_PARTS: Final = {
     "check": ["setup", "check", "test"],
     "docs": ["setup", "docs", "test-marked PART=docs", "demo"],
     "versions": ["venv", "test-python", "test-dist", "lint-workflows"],
-    **{part: ["setup", f"test-marked PART={part}"] for part in PARTS if part != "docs"},
+    "sql": ["setup", "test-sqlite-plans", "test-marked PART=sql"],
+    **{
+        part: ["setup", f"test-marked PART={part}"] for part in PARTS if part not in {"docs", "sql"}
+    },
     "": [
         "setup",
         "servers",
         "check",
         "test",
+        "test-sqlite-plans",
         "test-marked PART=",
         "demo",
         "test-dist",
