@@ -50,7 +50,8 @@ from effactor_interpreters.durable.sql import (
     statuses,
     waiting_signals,
 )
-from effactor_interpreters.durable.sql.replica import Replica
+from effactor_interpreters.durable.sql import checkpoints as run_checkpoints
+from effactor_interpreters.durable.sql.replica import MAX_RUNS, Replica
 from effactor_interpreters.durable.sql.round_seeds import PreviousRound
 from effactor_interpreters.durable.sql.run_ownership import Ownership
 from effactor_interpreters.runtime.outbox.relays import outbox_of
@@ -285,12 +286,15 @@ def of_run(run: str, values: Values) -> dict[str, Transaction[Any]]:
     update = journal.RunUpdate(ownership, 0, [], "[]", [1], 1, [progress_log.Batch(10**9, ["1"])])
     signal = inbox.NewItem(run, "signal", "job", "1", seed="seed")
     request = permits.PermitRequest(Limit(run, 1), run, "ticket", NOW)
+    checkpoint = checkpoints.CheckpointRow("0", "new call", "", "", "0", NOW, 1, "")
     transactions: dict[str, Transaction[Any]] = {
         "append": journal.append(update, NOW, resets_crashes=True),
         "page": journal.read_page(run, limit=5),
         "release": run_ownership.release(ownership, None, 0, NOW),
         "wake": run_ownership.wake_up(run, NOW),
+        "fence": run_ownership.fence(ownership),
         "crash": run_ownership.attribute_crash("ada", [run]),
+        "no crash": run_ownership.reset_attributed_crashes("ada", [run]),
         "signal": inbox.deliver(signal, "new key", NOW),
         "repeated signal": inbox.deliver(signal, "key 5", NOW),
         "signal with start": rounds.deliver(signal, "new key", CALL, NOW),
@@ -305,6 +309,12 @@ def of_run(run: str, values: Values) -> dict[str, Transaction[Any]]:
         "marks": marks.read(run, 0, 5),
         "checkpoint": checkpoints.read_body(run, "0", "call 5"),
         "checkpoints": checkpoints.list_of_work(run, "1"),
+        "store checkpoint": execute(
+            run_checkpoints._INSERT_AS_OWNER, run, *checkpoint, "ada", 1, 0
+        ),
+        "owner of checkpoints": execute(run_checkpoints._CHECK_OWNER, *ownership, 0),
+        "clear crashes": execute(run_checkpoints._CLEAR_CRASHES, *ownership),
+        "note termination": execute(commands._NOTE_TERMINATION, run),
         "notify parent": children.notify_parents([run], "null", NOW),
         "ancestors": children.awaiting_ancestors([run]),
         "take permit": permits.take(request),
@@ -316,6 +326,7 @@ def of_run(run: str, values: Values) -> dict[str, Transaction[Any]]:
         signals = PreviousRound(last_read=JournalEvent(1, NOW, "signal", "job"))
         ended = rounds.RoundEnd(ENDING, 1, signals, "seed")
         transactions["step"] = journal.append_one(update._replace(events=[event]))
+        transactions["last events"] = journal.store_last_events(update._replace(events=[event]))
         transactions["end of round"] = rounds.end(update, ended, NOW)
         transactions["cancel children"] = children.cancel_all(run, ENDING, NOW)
         transactions["awaited workers"] = routing.awaited_programs_without_worker(run)
@@ -347,14 +358,20 @@ def may_be_costly(statement: StatementWork, plans: str) -> bool:
     return plans == "force_generic_plan" and is_overestimated
 
 
-async def costly_statements(database: Database, values: Values, plans: str) -> list[str]:
-    meter = WorkMeter(database)
-    await meter.start()
+def frequent_transactions(values: Values, *, is_postgres: bool) -> dict[str, Transaction[Any]]:
     transactions = of_workers(values) | of_actors()
-    if plans:
+    if is_postgres:
         transactions |= of_requests()
     for run in OWNED:
         transactions |= of_run(run, values)
+    return transactions
+
+
+async def costly_statements(
+    database: Database, transactions: dict[str, Transaction[Any]], plans: str
+) -> list[str]:
+    meter = WorkMeter(database)
+    await meter.start()
     costly: list[str] = []
     for name, transaction in transactions.items():
         meter.statements.clear()
@@ -408,7 +425,51 @@ async def test_no_frequent_statement_reads_rows_that_grow_with_the_store(
             # A generic plan rightly scans some tables of a smaller store.
             modes.append("force_generic_plan")
         for plans in modes:
-            assert await costly_statements(database, Values(), plans) == []
+            transactions = frequent_transactions(Values(), is_postgres=statistics != "sqlite")
+            assert await costly_statements(database, transactions, plans) == []
+
+
+# ---------------------------------------------------------------- a worker with many runs
+
+_ENDED_RUNS: Final = """
+    INSERT INTO effactor_runs (id, program, call, digest, state, started, state_changed, epoch)
+    SELECT 'ended ' || i, 'sync', '', '', 'succeeded', i, i, 2 FROM numbers
+"""
+_RUNS_OF_ADA: Final = """
+    INSERT INTO effactor_runs
+        (id, program, call, digest, state, started, state_changed, epoch, owner)
+    SELECT 'owned ' || i, 'sync', '', '', 'running', 1e6 + i, 1e6 + i, 1, 'ada' FROM numbers
+"""
+
+
+def fill_worker(statistics: str) -> Transaction[None]:
+    """Give "ada" as many runs as a worker can have. "small" is the last, so no scan ends early."""
+    yield from execute(_NUMBERS + _ENDED_RUNS, 1, 20_000)
+    yield from execute("INSERT INTO effactor_replicas (name, expires) VALUES ('ada', 3e9)")
+    if statistics == "idle":
+        yield from analyze()
+    yield from execute(_NUMBERS + _RUNS_OF_ADA, 1, MAX_RUNS - 1)
+    yield from commands.create_all([commands.NewRun("small", CALL, NOW)])
+    yield from execute(_OWN, "small", 1)
+    yield from execute(_START_ROUNDS, "small")
+    if statistics == "busy":
+        yield from analyze()
+
+
+@on_sqlite_and_postgres("idle", "busy")
+async def test_no_statement_about_one_run_reads_the_other_runs_of_its_worker(
+    new_store: Callable[[], str], statistics: str
+) -> None:
+    """The statistics of an idle moment say that no run is running, and that none has an owner."""
+    async with ActorSystem() as system:
+        database = sql_engine_of("", Durable(system, new_store(), [])).database
+        await database.start()
+        await database.write(partial(fill_worker, statistics))
+        modes = [""] if statistics == "sqlite" else ["force_custom_plan", "force_generic_plan"]
+        costly: list[str] = []
+        for plans in modes:
+            costly += await costly_statements(database, of_run("small", Values()), plans)
+    assert costly == []
 
 
 # ---------------------------------------------------------------- a backlog of timers
