@@ -440,14 +440,23 @@ _RUNS_OF_ADA: Final = """
         (id, program, call, digest, state, started, state_changed, epoch, owner)
     SELECT 'owned ' || i, 'sync', '', '', 'running', 1e6 + i, 1e6 + i, 1, 'ada' FROM numbers
 """
+_QUEUED_RUNS: Final = """
+    INSERT INTO effactor_runs (id, program, call, digest, state, started, state_changed, wake)
+    SELECT 'queued ' || i, 'sync', '', '', 'running', 1e5 + i, 1e5 + i, 1e5 + i FROM numbers
+"""
 
 
 def fill_worker(statistics: str) -> Transaction[None]:
-    """Give "ada" as many runs as a worker can have. "small" is the last, so no scan ends early."""
+    """Give "ada" as many runs as a worker can have, and a backlog.
+
+    "small" is the last run, so that no scan ends early.
+    """
     yield from execute(_NUMBERS + _ENDED_RUNS, 1, 20_000)
     yield from execute("INSERT INTO effactor_replicas (name, expires) VALUES ('ada', 3e9)")
     if statistics == "idle":
         yield from analyze()
+    for first in range(1, 80_000, 20_000):  # in batches, so that no statement times out
+        yield from execute(_NUMBERS + _QUEUED_RUNS, first, first + 19_999)
     yield from execute(_NUMBERS + _RUNS_OF_ADA, 1, MAX_RUNS - 1)
     yield from commands.create_all([commands.NewRun("small", CALL, NOW)])
     yield from execute(_OWN, "small", 1)

@@ -9,6 +9,7 @@ import gc
 import os
 import subprocess
 import sys
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from lease_rows import take
@@ -16,6 +17,7 @@ from run_module import command_for
 
 from effactor.errors import StoreFailed
 from effactor_interpreters.storage.postgres import PostgresDatabase
+from effactor_interpreters.storage.shareable import Kind, Shareable
 from effactor_interpreters.storage.sqlite import SqliteDatabase
 from effactor_interpreters.storage.store import ActorCommit, Store, StoredName, StoredReply
 from effactor_interpreters.storage.transactions import execute
@@ -24,6 +26,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine
 
     from effactor_interpreters.storage.database import Database
+    from effactor_interpreters.storage.transactions import Transaction
 
 
 async def deposit(database: Database) -> None:
@@ -136,6 +139,42 @@ def used_postgres(url: str) -> None:
     os.wait()
     is_kept = loop.run_until_complete(backend()) == backend_of_parent
     print("kept" if is_kept else "lost", flush=True)
+    loop.run_until_complete(store.close())
+    loop.close()
+
+
+def full_batch(url: str) -> None:
+    """Fork while a batch has written its rows, and another batch is waiting for the connection."""
+
+    def add(number: int) -> Transaction[None]:
+        yield from execute("INSERT INTO effactor_rests (limit_name) VALUES ($1)", str(number))
+        if number == 1:
+            loop.stop()
+        yield from execute("SELECT 1")
+
+    async def add_all(numbers: range) -> None:
+        writes = [Shareable(Kind.START_RUN, f"{n:03}", partial(add, n)) for n in numbers]
+        await asyncio.gather(*map(store.write, writes))
+
+    async def in_the_child() -> None:
+        await add_all(range(200, 210))
+        await store.close()
+
+    store = PostgresDatabase("test", f"{url}?pool_size=1")
+    store.idle_timeout = 100
+    loop = asyncio.new_event_loop()
+    loop.run_until_complete(store.start())
+    adding = loop.create_task(add_all(range(150)))
+    loop.run_forever()
+    if not os.fork():
+        asyncio.run(in_the_child())
+        gc.collect()
+        sys.exit()
+    os.wait()
+    loop.run_until_complete(adding)
+    count = "SELECT count(*), count(DISTINCT xmin::text) FROM effactor_rests"
+    [[rows, commits]] = loop.run_until_complete(store.read(partial(execute, count)))
+    print(f"{rows} rows in {commits} commits", flush=True)
     loop.run_until_complete(store.close())
     loop.close()
 

@@ -26,7 +26,7 @@ def output_of(scenario: str, store: Path | str) -> list[str]:
     """Run a scenario until all its processes have ended; return the lines that they printed."""
     command = [*command_for(forking_service.__name__), scenario, str(store)]
     ended = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
-    assert "Traceback" not in ended.stderr
+    assert not ended.stderr
     return ended.stdout.splitlines()
 
 
@@ -61,3 +61,8 @@ def test_a_child_connects_to_postgres_anew_and_the_parent_keeps_its_session(
     postgres_url: str,
 ) -> None:
     assert output_of("used_postgres", postgres_url) == ["own", "kept"]
+
+
+def test_a_child_leaves_the_batches_of_its_parent_alone(postgres_url: str) -> None:
+    # In each process the first caller runs alone. The parent has two batches, and the child one.
+    assert output_of("full_batch", postgres_url) == ["160 rows in 5 commits"]

@@ -25,6 +25,13 @@ if TYPE_CHECKING:
 
     from effactor_interpreters.storage.transactions import Transaction
 
+UNINDEXED_STATE: Final = "state || ''"
+"""A run's state, for a statement that finds a running run by its id.
+
+If Postgres has its statistics from a moment when no run was running, it may prefer the index of
+states to the primary key, and read the whole backlog.
+"""
+
 
 class Workflows(NamedTuple):
     """The workflow names that a replica knows, and the subset that it runs (None for all)."""
@@ -161,7 +168,7 @@ def program_without_worker(run: str) -> Transaction[str | None]:
     """Return the run's workflow name if the run is running but has no live worker; else None."""
     sql = f"""
         SELECT program FROM effactor_runs
-        WHERE id = $1 AND state = 'running' AND {RUN_LACKS_WORKER}
+        WHERE id = $1 AND {UNINDEXED_STATE} = 'running' AND {RUN_LACKS_WORKER}
     """  # noqa: S608 - of constants
     rows = yield from execute(sql, run)
     return str(rows[0][0]) if rows else None
