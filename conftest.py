@@ -41,6 +41,7 @@ from pathlib import Path
 from types import ModuleType
 from typing import TYPE_CHECKING
 
+import forced_batches
 import hanging
 import pytest
 from effort import SEED, scaled
@@ -102,10 +103,11 @@ def pytest_report_header() -> list[str]:
 
 
 def pytest_configure() -> None:
-    """Let each event loop notice that it hangs, and Ctrl-C work.
+    """Force batches if that is requested, let each event loop notice a hang, and let Ctrl-C work.
 
     A process that a shell starts in the background ignores SIGINT, and its children inherit that.
     """
+    forced_batches.force_if_requested()
     selectors.DefaultSelector = hanging.Selector  # type: ignore[misc]
     if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
         signal.signal(signal.SIGINT, signal.default_int_handler)

@@ -13,6 +13,7 @@ import sys
 from pathlib import Path
 from typing import Final, NamedTuple
 
+import forced_batches
 from sqlalchemy import create_engine, text
 from sqlalchemy.orm import Session, sessionmaker
 from waiting import block_until, until
@@ -114,4 +115,5 @@ def main() -> None:
     logging.basicConfig(format=f"%(asctime)s {name} %(levelname)s %(message)s")
     with_driver = url.replace("postgresql://", "postgresql+psycopg://")
     _SESSIONS.configure(bind=create_engine(with_driver, connect_args=_TCP_OPTIONS))
+    forced_batches.force_if_requested()
     asyncio.run(_work(url))

@@ -12,6 +12,7 @@ import pickle
 import sys
 from pathlib import Path
 
+import forced_batches
 from replicas.application import Replica, open_replica
 from replicas.history import HistoryFile
 
@@ -34,4 +35,5 @@ async def _serve(name: str, store: str, history: str) -> None:
 
 
 if __name__ == "__main__":
+    forced_batches.force_if_requested()
     asyncio.run(_serve(*sys.argv[1:]))

@@ -339,8 +339,10 @@ async def test_a_cancellation_before_the_commit_stores_only_the_other_members(
 async def test_a_cancellation_after_the_commit_was_sent_makes_nobody_run_again(
     ledger: Ledger, cancelled: int
 ) -> None:
-    cancel = soon(lambda: tasks[cancelled].cancel())
-    tasks = ledger.start(ledger.write("a"), ledger.write("b"), ledger.write("c", cancel))
+    def cancel() -> None:
+        tasks[cancelled].cancel()
+
+    tasks = ledger.start(ledger.write("a"), ledger.write("b"), ledger.write("c", soon(cancel)))
     results = await outcomes(tasks)
     assert isinstance(results.pop(cancelled), asyncio.CancelledError)
     assert kinds_of(results) == [int, int]
@@ -357,8 +359,11 @@ async def test_members_run_alone_if_the_task_of_their_batch_is_cancelled(ledger:
 
 
 async def test_but_not_if_that_task_has_sent_the_commit(ledger: Ledger) -> None:
-    cancel = soon(lambda: batch_tasks()[0].cancel())
-    results = await ledger.together(ledger.write("a"), ledger.write("b", cancel))
+    def cancel() -> None:
+        [batch] = batch_tasks()
+        batch.cancel()
+
+    results = await ledger.together(ledger.write("a"), ledger.write("b", soon(cancel)))
     assert kinds_of(results) == [CommitUnknown, CommitUnknown]
     assert set(ledger.attempts.values()) == {1}
 

@@ -17,6 +17,7 @@ import traceback
 from importlib import import_module
 from typing import NamedTuple, NoReturn
 
+import forced_batches
 from blocking_programs import BLOCKING, add_slow_handlers, start_callers
 from office_programs import OFFICE
 from progress_writers import Scribe, write_stages
@@ -113,6 +114,7 @@ def be_replica(settings: Settings) -> NoReturn:
 
 def main() -> None:
     import_module("asyncpg")
+    forced_batches.force_if_requested()
     pids: list[int] = []
     try:
         for line in sys.stdin:

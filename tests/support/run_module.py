@@ -9,6 +9,8 @@ import runpy
 import sys
 from pathlib import Path
 
+import forced_batches
+
 
 def command_for(module: str, python: str | Path = sys.executable) -> list[str]:
     """Return the command that runs the module with this dotted name."""
@@ -17,4 +19,5 @@ def command_for(module: str, python: str | Path = sys.executable) -> list[str]:
 
 if __name__ == "__main__":
     sys.path.insert(0, str(Path(__file__).parents[1]))
+    forced_batches.force_if_requested()
     runpy.run_module(sys.argv.pop(1), run_name="__main__", alter_sys=True)

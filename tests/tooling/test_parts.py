@@ -77,7 +77,7 @@ TARGETS_OF_PARTS: Final = {
     "check": ["setup", "check", "test"],
     "docs": ["setup", "docs", "test-marked PART=docs", "demo"],
     "versions": ["venv", "test-python", "test-dist", "lint-workflows"],
-    "sql": ["setup", "test-sqlite-plans", "test-marked PART=sql"],
+    "sql": ["setup", "test-sqlite-plans", "test-marked PART=sql", "test-batches"],
     **{
         part: ["setup", f"test-marked PART={part}"] for part in PARTS if part not in {"docs", "sql"}
     },
@@ -88,6 +88,7 @@ TARGETS_OF_PARTS: Final = {
         "test",
         "test-sqlite-plans",
         "test-marked PART=",
+        "test-batches",
         "demo",
         "test-dist",
         "lint-workflows",
