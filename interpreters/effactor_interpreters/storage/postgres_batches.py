@@ -30,7 +30,7 @@ import math
 from contextlib import suppress
 from contextvars import Context
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, TypeAlias, final
+from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, TypeAlias, cast, final
 
 from effactor_interpreters.storage.lockstep import in_lockstep
 from effactor_interpreters.storage.shareable import Shareable
@@ -186,7 +186,7 @@ class Batcher:
         try:
             if isinstance(make, Shareable) and self._should_share():
                 with suppress(_RunAlone):
-                    return await self._run_in_batch(make, mode)
+                    return await self._run_in_batch(cast("Shareable[A]", make), mode)
             return await run_alone()
         finally:
             self._callers -= 1
