@@ -28,6 +28,7 @@ from effactor.durable import Durable
 from effactor.programs import free_run_child
 from effactor_interpreters.durable.sql.replica import Replica
 from effactor_interpreters.storage import lockstep, postgres
+from effactor_interpreters.storage.database import CommitUnknown
 from effactor_interpreters.storage.postgres_batches import Batch
 from effactor_interpreters.storage.shareable import Kind
 
@@ -277,6 +278,26 @@ async def test_a_lost_answer_to_a_batch_of_actors_applies_nothing_twice(
     async with network.open() as url, ActorSystem(store=with_small_pool(url)) as system:
         await ring_all_timers(system)
     assert has_lost_answer()
+
+
+async def test_a_silent_connection_tells_each_actor_of_its_batch_that_its_change_may_be_stored(
+    postgres_url: str, batches: Batches, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    network = FaultyNetwork(postgres_url)
+
+    def on_commit(kind: Kind) -> None:
+        if kind is Kind.SAVE_ACTOR:
+            network.drop_silently()
+            monkeypatch.setattr(postgres, "STATEMENT_TIMEOUT", 0.5)
+
+    batches.on_commit = on_commit
+    async with network.open() as url, ActorSystem(store=with_small_pool(url)) as system:
+        asks = [system.ask(virtual(Tally, name), "add", timeout=TIMEOUT) for name in NAMES]
+        results = await asyncio.gather(*asks, return_exceptions=True)
+        network.cut()
+    errors = [result for result in results if isinstance(result, CommitUnknown)]
+    assert len(errors) > 1
+    assert {error.__context__ for error in errors} == {None}  # its frames could hold the password
 
 
 def lose_one_answer(network: FaultyNetwork, batches: Batches, kind: Kind) -> Callable[[], bool]:

@@ -57,10 +57,20 @@ class _MemberCancelled(Exception):
     """Rolls back a batch, because one of its callers has been cancelled."""
 
 
+class _Outcome(NamedTuple):
+    """The result or the error of a member.
+
+    An error is not set on the member's future, because an actor that is woken by an error makes it
+    the context of its next one. The frames of a driver's error hold the password.
+    """
+
+    result: object = None
+    error: Exception | None = None
+
+
 class _Member(NamedTuple):
-    # The members of a batch may have results of different types.
-    shareable: Shareable[Any]
-    answer: asyncio.Future[Any]
+    shareable: Shareable[Any]  # the members of a batch may have results of different types
+    answer: asyncio.Future[_Outcome]
 
 
 class _Queue(NamedTuple):
@@ -95,9 +105,9 @@ class Batch:
     def accepts(self, key: Key) -> bool:
         return self._is_open and key not in self._members and len(self._members) < MAX_MEMBERS
 
-    def add(self, shareable: Shareable[A]) -> asyncio.Future[A]:
+    def add(self, shareable: Shareable[Any]) -> asyncio.Future[_Outcome]:
         """Add a member. Its caller must pass the returned future to `wait`."""
-        answer: asyncio.Future[A] = asyncio.get_running_loop().create_future()
+        answer: asyncio.Future[_Outcome] = asyncio.get_running_loop().create_future()
         self._members[shareable.key] = _Member(shareable, answer)
         return answer
 
@@ -108,18 +118,21 @@ class Batch:
         self._task.add_done_callback(self._on_task_ended)
         return self._task
 
-    async def wait(self, answer: asyncio.Future[A]) -> A:
+    async def wait(self, answer: asyncio.Future[_Outcome]) -> object:
         """Return the result of a member, or raise `_RunAlone`, or the error passed to `fail`."""
         assert self._task is not None
         self._waiting += 1
         try:
-            return await answer
+            outcome = await answer
         finally:
             answer.cancel()
             self._waiting -= 1
             if not self._waiting:
                 self._is_open = False
                 self._task.cancel()
+        if outcome.error is not None:
+            raise outcome.error
+        return outcome.result
 
     def _on_task_ended(self, task: asyncio.Task[None]) -> None:
         if not task.cancelled():
@@ -145,14 +158,14 @@ class Batch:
         """Give each member its part of the result of `transaction`."""
         for member, result in zip(self._running, results, strict=True):
             if not member.answer.done():
-                member.answer.set_result(result)
+                member.answer.set_result(_Outcome(result))
 
     def fail(self, error: Exception) -> None:
         """Raise *error* in each member that is still waiting."""
         self._is_open = False
         for member in self._members.values():
             if not member.answer.done():
-                member.answer.set_exception(error)
+                member.answer.set_result(_Outcome(error=error))
 
 
 @final
@@ -186,7 +199,8 @@ class Batcher:
         try:
             if isinstance(make, Shareable) and self._should_share():
                 with suppress(_RunAlone):
-                    return await self._run_in_batch(cast("Shareable[A]", make), mode)
+                    shareable = cast("Shareable[Any]", make)
+                    return cast("A", await self._run_in_batch(shareable, mode))
             return await run_alone()
         finally:
             self._callers -= 1
@@ -204,7 +218,7 @@ class Batcher:
     def _should_share(self) -> bool:
         return self._callers > self._connections and self.loop.time() >= self._paused_until
 
-    async def _run_in_batch(self, shareable: Shareable[A], mode: BatchMode) -> A:
+    async def _run_in_batch(self, shareable: Shareable[Any], mode: BatchMode) -> object:
         queue = _Queue(shareable.kind, mode)
         batch = self._latest.get(queue)
         if batch is not None and batch.accepts(shareable.key):
