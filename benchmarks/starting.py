@@ -1,13 +1,17 @@
 """Starting: the processor time of `import effactor`, of the command's help, and of `@program`.
 
-Each sample of the first two is a process of its own, which finds the modules compiled.
+Each sample of the first two is a process of its own, which finds the modules compiled. A *cold
+start* imports effactor, and starts and stops a system. It is measured with all modules compiled,
+and with only those of the standard library, as in an image whose installer has compiled nothing.
 """
 
 from __future__ import annotations
 
 import asyncio
 import os
+import shutil
 import sys
+import sysconfig
 from pathlib import Path
 from resource import RUSAGE_CHILDREN, getrusage
 from statistics import median
@@ -15,7 +19,7 @@ from tempfile import TemporaryDirectory
 from time import process_time
 from typing import Any
 
-from benchmarks.measuring import TIME_MARGIN, Effort, Row, at_most
+from benchmarks.measuring import TIME_MARGIN, Comparison, Effort, Row, at_most
 from effactor import program
 
 TOPIC = "starting"
@@ -27,6 +31,16 @@ _FIVE_LINES = """
     payment = free_call(order.card.charge, order.price)
     yield from payment.timeout(5)"""
 _WORKFLOW = "from effactor import free_ask, free_call\ndef buy(stock, order):" + 10 * _FIVE_LINES
+_COLD_START = """
+import asyncio
+from effactor import ActorSystem
+
+async def main():
+    async with ActorSystem():
+        pass
+
+asyncio.run(main())
+"""
 
 
 async def rows(effort: Effort) -> list[Row]:
@@ -50,7 +64,26 @@ async def rows(effort: Effort) -> list[Row]:
             "with its check",
             at_most(1.6, TIME_MARGIN),
         ),
+        await _cold_start(effort),
     ]
+
+
+async def _cold_start(effort: Effort) -> Row:
+    """Compare two caches of bytecode: one with all modules, and one with the standard library."""
+    comparison = Comparison({"all": [], "standard": []}, {})
+    library = Path(sysconfig.get_path("stdlib")).relative_to("/")
+    with TemporaryDirectory() as folder:
+        await _milliseconds("-X", f"pycache_prefix={folder}/all", "-c", _COLD_START)
+        shutil.copytree(Path(folder, "all", library), Path(folder, "standard", library))
+        for _ in range(effort.repetitions):
+            for cache, samples in comparison.samples.items():
+                options = "-B", "-X", f"pycache_prefix={folder}/{cache}"
+                samples.append(await _milliseconds(*options, "-c", _COLD_START))
+    milliseconds = comparison.medians()
+    detail = f"{milliseconds['standard']:.0f} ms against {milliseconds['all']:.0f} ms"
+    detail += comparison.spread("standard", "all")
+    ratio = comparison.ratio("standard", "all")
+    return Row(TOPIC, "a cold start without bytecode", ratio, "x as long", detail)
 
 
 def _definition() -> float:

@@ -45,10 +45,11 @@ class _Connection:
 
 
 class FaultyNetwork:
-    """Passes all bytes on until a test says otherwise."""
+    """Passes all bytes on until a test says otherwise. Each request waits for *delay* seconds."""
 
-    def __init__(self, url: str) -> None:
+    def __init__(self, url: str, *, delay: float = 0.0) -> None:
         self._server_url = url
+        self._delay = delay
         self._server_port = urlsplit("//" + url.partition("//")[2]).port  # a scheme may have a "_"
         self._is_whole = asyncio.Event()
         self._is_whole.set()
@@ -147,6 +148,8 @@ class FaultyNetwork:
             if connection.is_forgotten:
                 connection.reset_on_close()
                 return
+            if self._delay:
+                await asyncio.sleep(self._delay)
             connection.request = request
             connection.server.write(request)
 

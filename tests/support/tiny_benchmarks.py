@@ -36,7 +36,10 @@ COMMANDS: Final = {
         "benchmarks.large_tests programs tasks threads 'durable runs' timed --tiny",
         "benchmarks.published_bugs --only one_writer --seeds 1 --limit 100",
     ],
-    "durable": _topics("durable busy-runs checkpoints on_postgres replicas jobs progress temporal"),
+    "durable": [
+        *_topics("durable busy-runs checkpoints on_postgres commits replicas"),
+        *_topics("jobs queues progress temporal"),
+    ],
     "durable/own_database": _topics("transactions django run_pages"),
     "databases": [
         *_topics("databases stacks"),
@@ -50,7 +53,9 @@ COMMANDS: Final = {
 """What follows `python -m`, by the folder of the test that runs it."""
 
 
-DEAR_COMMANDS: Final = _topics("django replicas on_postgres kafka transactions databases stacks")
+DEAR_COMMANDS: Final = _topics(
+    "django replicas on_postgres queues kafka transactions databases stacks"
+)
 """Each takes over ten seconds even in its tiny size, so only the campaign runs them."""
 
 
