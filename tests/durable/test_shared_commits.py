@@ -11,6 +11,7 @@ import re
 import subprocess
 import sys
 from collections import Counter
+from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any, Final
 
 import forced_batches
@@ -26,6 +27,8 @@ from effactor import Actor, ActorSystem, Do, free_call, free_sleep, gather, prog
 from effactor.coordination import Limit
 from effactor.durable import Durable
 from effactor.programs import free_run_child
+from effactor_interpreters.durable.machine.state_machine import Machine
+from effactor_interpreters.durable.sql import step_turns
 from effactor_interpreters.durable.sql.replica import Replica
 from effactor_interpreters.storage import lockstep, postgres
 from effactor_interpreters.storage.database import CommitUnknown
@@ -33,7 +36,7 @@ from effactor_interpreters.storage.postgres_batches import Batch
 from effactor_interpreters.storage.shareable import Kind
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Iterator
 
     from postgres_node import PostgresNode
 
@@ -60,8 +63,8 @@ def job(name: str) -> Do[int]:
 
 
 @program
-def job_with_a_nap(name: str) -> Do[int]:
-    yield from free_sleep(0.5)
+def job_with_a_nap(name: str, seconds: float = 0.1) -> Do[int]:
+    yield from free_sleep(seconds)
     return (yield from job(name))
 
 
@@ -156,7 +159,7 @@ def with_small_pool(url: str) -> str:
 
 async def run_all(durable: Durable, workflow: Callable[[str], Any]) -> list[int]:
     runs = [durable.run(workflow(name), id=f"{workflow.__name__} {name}") for name in NAMES]
-    return await asyncio.gather(*runs)
+    return await asyncio.wait_for(asyncio.gather(*runs), TIMEOUT)
 
 
 async def ring_all_timers(system: ActorSystem) -> None:
@@ -193,22 +196,42 @@ async def test_a_busy_service_shares_each_kind_of_transaction_but_none_with_perm
         assert await run_all(durable, job_behind_a_door) == [1] * len(NAMES)
         assert await durable.run(parent(), id="parent") == len(NAMES)
         await ring_all_timers(system)
+        await asyncio.gather(*(durable.start(job_with_a_nap(name, 1e6), id=name) for name in NAMES))
+        await until(lambda: batches.largest[Kind.RELEASE_RUN] > 1)
     assert dict.fromkeys(NAMES, 3) == CALLS
     assert [kind for kind in Kind if batches.largest[kind] < 2] == []
     of_permits = re.compile(r"effactor_(limits|tickets|rests)")
     assert list(filter(of_permits.search, batches.statements)) == []
 
 
-async def test_the_runs_of_a_backlog_begin_together(postgres_url: str, batches: Batches) -> None:
-    GATES["steps"] = asyncio.Event()
+@pytest.mark.parametrize(("seconds_of_a_beginning", "expected"), [(0, len(NAMES)), (1 / 64, 2)])
+async def test_the_runs_of_a_backlog_begin_together_until_they_have_blocked_the_event_loop(
+    postgres_url: str, monkeypatch: pytest.MonkeyPatch, seconds_of_a_beginning: float, expected: int
+) -> None:
+    clock = SimpleNamespace(now=0.0)
+    clock.monotonic = lambda: clock.now
+    in_this_iteration: list[Machine] = []
+    counts: list[int] = []
+    replay = Machine.replay
+
+    def timed_replay(machine: Machine) -> Iterator[None]:
+        clock.now += seconds_of_a_beginning
+        if not in_this_iteration:
+            asyncio.get_running_loop().call_soon(in_this_iteration.clear)
+        in_this_iteration.append(machine)
+        counts.append(len(in_this_iteration))
+        yield from replay(machine)
+
+    monkeypatch.setattr(step_turns, "time", clock)
+    monkeypatch.setattr(Machine, "replay", timed_replay)
     async with ActorSystem() as system:
-        durable = Durable(system, postgres_url, WORKFLOWS)
+        durable = Durable(system, with_small_pool(postgres_url), WORKFLOWS)
         for name in NAMES:
             await durable.start(job(name), id=name)
         async with durable:
             await until(lambda: len(CALLS) == len(NAMES))
-            assert batches.largest[Kind.APPEND_TO_JOURNAL] >= len(NAMES) / 2
-            GATES["steps"].set()
+    # The first two runs may have been loaded alone.
+    assert max(expected - 2, 2) <= max(counts) <= expected
 
 
 async def test_a_locked_run_neither_holds_up_nor_repeats_the_steps_of_its_batch(

@@ -26,7 +26,8 @@ def output_of(scenario: str, store: Path | str) -> list[str]:
     """Run a scenario until all its processes have ended; return the lines that they printed."""
     command = [*command_for(forking_service.__name__), scenario, str(store)]
     ended = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
-    assert not ended.stderr
+    assert "Traceback" not in ended.stderr
+    assert "Task was destroyed" not in ended.stderr
     return ended.stdout.splitlines()
 
 

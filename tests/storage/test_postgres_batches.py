@@ -158,7 +158,7 @@ async def test_a_batch_has_at_most_so_many_members(ledger: Ledger) -> None:
     assert set(ledger.attempts.values()) == {1}
 
 
-async def test_another_kind_an_equal_key_and_a_plain_transaction_share_nothing(
+async def test_another_kind_or_mode_an_equal_key_and_a_plain_transaction_share_nothing(
     ledger: Ledger,
 ) -> None:
     write = ledger.database.write
@@ -166,11 +166,40 @@ async def test_another_kind_an_equal_key_and_a_plain_transaction_share_nothing(
         ledger.write("a"),
         write(ledger.member("b", kind=Kind.END_RUN)),
         write(ledger.member("c").make),
-        write(ledger.member("d"), is_one_statement=True, is_repeatable=True),
+        write(ledger.member("d"), is_repeatable=True),
+        write(ledger.member("e"), is_one_statement=True),
         ledger.write("a"),
     )
     assert ids[0] == ids[3]
-    assert len(set(ids)) == 4
+    assert len(set(ids)) == 5
+
+
+@pytest.mark.parametrize("method", ["write", "write_unflushed"])
+async def test_single_statements_share_only_if_over_three_wait_for_each_connection(
+    postgres_url: str, method: str
+) -> None:
+    options = {"is_one_statement": True} if method == "write" else {}
+    async with ledger_at(postgres_url, pool_size=2) as ledger:
+        write = partial(getattr(ledger.database, method), **options)
+        assert len(set(await asyncio.gather(*map(write, map(ledger.member, "abcdef"))))) == 6
+        assert len(set(await asyncio.gather(*map(write, map(ledger.member, "abcdefg"))))) == 3
+
+
+async def test_a_batch_stops_waiting_for_a_lock_before_the_server_looks_for_deadlocks(
+    ledger: Ledger,
+) -> None:
+    sql = """
+        SELECT (current_setting('lock_timeout')::interval BETWEEN '0.1s' AND
+            current_setting('deadlock_timeout')::interval / 2)::int WHERE $1 <> ''
+    """
+    assert await ledger.together(ledger.database.write(ledger.member("a", sql=sql))) == [1]
+
+
+async def test_nothing_of_a_batch_stays_in_memory(ledger: Ledger) -> None:
+    await ledger.together(*map(ledger.write, "aab"))
+    batcher = ledger.database._current_batcher()
+    assert not batcher._tasks
+    assert not batcher._latest
 
 
 async def test_members_run_in_the_order_of_their_keys(ledger: Ledger) -> None:
@@ -350,6 +379,17 @@ async def test_a_cancellation_after_the_commit_was_sent_makes_nobody_run_again(
     assert set(ledger.attempts.values()) == {1}
 
 
+async def test_a_caller_that_is_closed_counts_as_cancelled(ledger: Ledger) -> None:
+    """A killed actor closes the coroutine of its handler."""
+    [other] = ledger.start(ledger.write("a"))
+    await asyncio.sleep(0)
+    closed = ledger.write("b")
+    closed.send(None)
+    closed.close()
+    await other
+    assert await ledger.names() == ["a"]
+
+
 async def test_members_run_alone_if_the_task_of_their_batch_is_cancelled(ledger: Ledger) -> None:
     tasks = ledger.start(*map(ledger.write, "ab"))
     await asyncio.sleep(0)
@@ -358,7 +398,9 @@ async def test_members_run_alone_if_the_task_of_their_batch_is_cancelled(ledger:
     assert len(set(await asyncio.gather(*tasks))) == 2
 
 
-async def test_but_not_if_that_task_has_sent_the_commit(ledger: Ledger) -> None:
+async def test_members_do_not_run_again_if_that_task_is_cancelled_after_the_commit_was_sent(
+    ledger: Ledger,
+) -> None:
     def cancel() -> None:
         [batch] = batch_tasks()
         batch.cancel()
@@ -388,7 +430,7 @@ async def test_after_a_lost_answer_only_the_members_that_may_be_repeated_run_aga
         results = await ledger.together(
             ledger.write("a"),
             write(ledger.member("b", sql=upsert), is_repeatable=True),
-            write(ledger.member("c", lose_answer), is_one_statement=True),
+            ledger.write("c", lose_answer),
         )
         assert kinds_of(results) == [CommitUnknown, int, CommitUnknown]
         assert await ledger.names() == ["a", "c"]
@@ -417,7 +459,7 @@ async def test_a_write_that_must_wait_for_the_disk_shares_no_commit_that_does_no
             server.flush()
             database = ledger.database
             await ledger.together(
-                ledger.write("a"),
+                database.write(ledger.member("a"), is_one_statement=True),
                 database.write_unflushed(ledger.member("b", sql=unflushed)),
                 database.write(ledger.member("c"), is_one_statement=True),
                 database.write_unflushed(ledger.member("d", sql=unflushed)),
@@ -426,31 +468,44 @@ async def test_a_write_that_must_wait_for_the_disk_shares_no_commit_that_does_no
             assert await ledger.names() == ["a", "c"]
 
 
-async def test_a_silent_connection_fails_its_whole_batch_and_then_callers_run_alone_for_a_while(
+async def test_a_silent_connection_fails_its_whole_batch(
     postgres_url: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    def fall_silent() -> None:
+    def ping_and_fall_silent() -> Transaction[None]:
+        yield from PING()
         network.drop_silently()
         monkeypatch.setattr(postgres, "STATEMENT_TIMEOUT", 0.2)
 
-    def add_twice(name: str) -> Transaction[int]:
-        yield from ledger.member(name, fall_silent)()
-        return (yield from ledger.member(name)())
-
     network = FaultyNetwork(postgres_url)
     async with network.open() as url, ledger_at(url) as ledger:
-        members = [Shareable(Kind.START_RUN, name, partial(add_twice, name)) for name in "ab"]
-        results = await ledger.together(*map(ledger.database.write, members))
+        calls = ledger.database.read(ping_and_fall_silent), *map(ledger.write, "ab")
+        _, *results = await asyncio.gather(*calls, return_exceptions=True)
         assert kinds_of(results) == [StoreFailed, StoreFailed]
-        assert "no answer in 0.2 seconds" in results[1].reason
+        assert "no answer in 0.2 seconds" in str(results[1])
         monkeypatch.undo()
+        assert len(set(await ledger.together(*map(ledger.write, "cd")))) == 1
+
+
+async def test_after_a_statement_that_takes_too_long_callers_run_alone_for_a_while(
+    postgres_url: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def add_slowly_at_first(name: str) -> Transaction[None]:
+        yield from ledger.member(name)()
+        if ledger.attempts[name] == 1:
+            monkeypatch.setattr(postgres, "STATEMENT_TIMEOUT", 0.2)
+            asyncio.get_running_loop().call_soon(monkeypatch.undo)
+            yield from execute("SELECT pg_sleep(100)::text")
+
+    async with ledger_at(postgres_url) as ledger:
+        slow = [Shareable(Kind.START_RUN, n, partial(add_slowly_at_first, n)) for n in "ab"]
+        assert await ledger.together(*map(ledger.database.write, slow)) == [None, None]
         assert len(set(await ledger.together(*map(ledger.write, "cd")))) == 2
 
         loop = asyncio.get_running_loop()
         clock = loop.time
         monkeypatch.setattr(loop, "time", lambda: clock() + 60)
         assert len(set(await ledger.together(*map(ledger.write, "ef")))) == 1
-        assert await ledger.names() == ["c", "d", "e", "f"]
+        assert await ledger.names() == list("abcdef")
 
 
 async def test_a_paused_process_holds_the_rows_of_its_batch_only_until_its_timeout(

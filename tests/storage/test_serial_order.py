@@ -7,8 +7,10 @@ random_members.py draws the cases. They run on Postgres, in a transaction that i
 from __future__ import annotations
 
 import json
+import re
 import time
 from functools import partial
+from pathlib import Path
 from random import Random
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
@@ -16,6 +18,7 @@ import pytest
 from effort import seeds
 from storage.random_members import DRAWINGS, LONG, NOW, Members
 
+import effactor_interpreters
 from effactor_interpreters.durable.sql import inbox
 from effactor_interpreters.durable.sql.inbox import UnknownRun
 from effactor_interpreters.durable.sql.run_ownership import LostRun
@@ -35,6 +38,22 @@ if TYPE_CHECKING:
     from effactor_interpreters.storage.transactions import Transaction
 
 SIZES: Final = (2, 3, 3, 4, 4, 5, 6, 8, 12, MAX_MEMBERS)
+USES: Final = [
+    "actor_record Kind.FIND_TIMER",
+    "admitter Kind.READ_ARRIVALS",
+    "admitter Kind.READ_REQUESTS",
+    "channel_delivery self._kind_of_writes",
+    "driver Kind.APPEND_TO_JOURNAL",
+    "driver Kind.END_RUN",
+    "engine Kind.START_RUN",
+    "leases Kind.RELEASE_ACTOR",
+    "replica Kind.READ_JOURNAL",
+    "replica Kind.RELEASE_RUN",
+    "replica Kind.START_RUN",
+    "store Kind.SAVE_ACTOR",
+    "store Kind.TAKE_ACTOR",
+]
+"""Each place that makes a `Shareable`: its module, and its kind."""
 # The tables are named in the first column without their prefix, which would get a schema.
 READ_ALL_ROWS: Final = " UNION ALL ".join(
     f"SELECT '{table.removeprefix('effactor_')}', row_to_json(each)::text FROM {table} AS each"  # noqa: S608 - of our schema
@@ -121,6 +140,15 @@ def test_each_kind_of_shareable_transaction_has_random_members() -> None:
     assert [kind for kind in Kind if kind not in DRAWINGS] == []
 
 
+def test_no_further_transaction_is_shared_under_the_name_of_a_tested_kind() -> None:
+    """If this fails, add the new transaction to random_members.py, and then to `USES`."""
+    found: list[str] = []
+    for path in Path(effactor_interpreters.__file__).parent.rglob("*.py"):
+        uses = re.findall(r"\bShareable\(\s*([\w.]+),", path.read_text(encoding="utf-8"))
+        found += [f"{path.stem} {kind}" for kind in uses]
+    assert sorted(found) == USES
+
+
 @pytest.mark.parametrize("kind", Kind, ids=lambda kind: kind.name)
 async def test_members_in_lockstep_have_the_outcome_of_a_serial_order(
     database: PostgresDatabase, kind: Kind
@@ -130,7 +158,9 @@ async def test_members_in_lockstep_have_the_outcome_of_a_serial_order(
 
 @pytest.mark.campaign
 @pytest.mark.parametrize("kind", Kind, ids=lambda kind: kind.name)
-async def test_so_do_those_of_other_seeds(database: PostgresDatabase, kind: Kind) -> None:
+async def test_members_of_further_seeds_have_the_outcome_of_a_serial_order(
+    database: PostgresDatabase, kind: Kind
+) -> None:
     await check(database, kind, seeds(5 * len(SIZES)))
 
 

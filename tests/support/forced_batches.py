@@ -8,12 +8,17 @@ from __future__ import annotations
 
 import asyncio
 import os
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final
 
 if TYPE_CHECKING:
+    from collections.abc import Callable, Coroutine
+
     from effactor_interpreters.storage.postgres_batches import Batch
 
+    Attempt = Callable[[Batch], Coroutine[Any, Any, None]]
+
 VARIABLE: Final = "EFFACTOR_FORCE_BATCHES"
+_SYNTAX_ERROR: Final = "42601"
 _TIME_TO_JOIN: Final = 0.002  # seconds; without it, most batches would have one member
 
 
@@ -21,17 +26,25 @@ def force_if_requested() -> None:
     if not os.environ.get(VARIABLE):
         return
     # Imported here, because some launchers also start programs that must not have loaded effactor.
-    from effactor_interpreters.storage.postgres import PostgresDatabase
+    from effactor_interpreters.storage import postgres
     from effactor_interpreters.storage.postgres_batches import Batcher
 
-    attempt_batch = PostgresDatabase._attempt_batch
+    def forcing_batcher(_connections: int, attempt: Attempt) -> Batcher:
+        async def attempt_after_a_moment(batch: Batch) -> None:
+            await asyncio.sleep(_TIME_TO_JOIN)
+            await attempt(batch)
 
-    async def attempt_after_a_moment(database: PostgresDatabase, batch: Batch) -> None:
-        await asyncio.sleep(_TIME_TO_JOIN)
-        await attempt_batch(database, batch)
+        return Batcher(0, attempt_after_a_moment)
 
-    def always(_batcher: Batcher) -> bool:
-        return True
+    fetch = postgres._fetch
 
-    setattr(PostgresDatabase, "_attempt_batch", attempt_after_a_moment)  # noqa: B010 - for the type checkers
-    setattr(Batcher, "_should_share", always)  # noqa: B010 - likewise
+    async def checked_fetch(*arguments: Any) -> object:
+        try:
+            return await fetch(*arguments)
+        except Exception as error:
+            # The members would run alone, so no test would notice SQL that only works alone.
+            if postgres.sqlstate_of(error) == _SYNTAX_ERROR:
+                os.abort()
+            raise
+
+    vars(postgres).update(Batcher=forcing_batcher, _fetch=checked_fetch)

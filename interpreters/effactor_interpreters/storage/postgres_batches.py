@@ -10,17 +10,20 @@ one attempt at its transaction. So the rules for repeating a transaction stay in
 
 Invariants:
 
-* While there are no more callers than connections, each runs alone.
+* While there are no more callers than connections, each runs alone. A write without BEGIN and
+  COMMIT takes one round trip alone, but three in a batch. So such writes also run alone while there
+  are at most three callers for each connection.
 * A batch accepts members until its first statement. It waits for no timer and for no other batch.
 * The members of a batch have one kind and one mode, and no two have the same key. They run in the
-  order of their keys, so that two batches take their locks in the same order.
+  order of their keys. The same mode matters, because a single `{NO_FLUSH}` lets a whole transaction
+  commit without waiting for the disk.
 * If a batch has stored nothing, each member runs alone. So the member that has raised, or whose row
   is locked or damaged, gets its own error, and the others get their results.
 * The transaction of a cancelled caller is not committed, unless COMMIT was already sent. From then
   on, a cancellation makes no other member run again.
 * A batch has a task of its own, which ends when its last caller has left.
-* After a batch has got no answer in time, all callers run alone for a while. The cause may have
-  been the size of its values, and the same callers would form the same batch again and again.
+* After a statement of a batch has timed out, all callers run alone for a while. The cause may have
+  been the size of its values, and then each further batch would waste as much time.
 """
 
 from __future__ import annotations
@@ -42,10 +45,11 @@ if TYPE_CHECKING:
     from effactor_interpreters.storage.shareable import Key, Kind
     from effactor_interpreters.storage.transactions import Transaction
 
-BatchMode: TypeAlias = Literal["read", "unflushed", "flushed"]
-"""How a batch commits. One `{NO_FLUSH}` would keep all members from waiting for the disk."""
+Mode: TypeAlias = Literal["read", "unflushed", "statement", "transaction"]
+"""How a caller's statements are committed. Alone, only a "transaction" has BEGIN and COMMIT."""
 
 MAX_MEMBERS: Final = 100
+_ROUND_TRIPS_OF_A_WRITE: Final = 3  # BEGIN, the statement, and COMMIT
 _PAUSE_AFTER_TIMEOUT: Final = 60.0  # seconds
 
 
@@ -77,22 +81,24 @@ class _Queue(NamedTuple):
     """What the members of a batch must have in common."""
 
     kind: Kind
-    mode: BatchMode
+    mode: Mode
 
 
 @final
 class Batch:
     """Transactions that run as one.
 
-    Whoever runs `transaction` calls `succeed` or `fail` afterwards. If neither is called, nothing
-    may have been stored, because each member then runs alone.
+    Whoever runs `transaction` calls `succeed` or `fail` afterwards. If neither is called, each
+    member runs alone, so that is only allowed if nothing has been stored.
 
     Attributes:
+        has_begun: Whether `transaction` has been called.
         is_committing: Whether COMMIT has been sent.
     """
 
-    def __init__(self, mode: BatchMode) -> None:
+    def __init__(self, mode: Mode) -> None:
         self.mode: Final = mode
+        self.has_begun: bool = False
         self.is_committing: bool = False
         self._members: dict[Key, _Member] = {}
         self._running: list[_Member] = []
@@ -125,7 +131,7 @@ class Batch:
         try:
             outcome = await answer
         finally:
-            answer.cancel()
+            answer.cancel()  # in case the caller was closed instead of cancelled
             self._waiting -= 1
             if not self._waiting:
                 self._is_open = False
@@ -144,6 +150,7 @@ class Batch:
     def transaction(self) -> Transaction[list[object]]:
         """Return the transaction of all members. No further member can join."""
         self._is_open = False
+        self.has_begun = True
         members = [self._members[key] for key in sorted(self._members)]
         self._running = [member for member in members if not member.answer.cancelled()]
         return in_lockstep([member.shareable() for member in self._running])
@@ -191,7 +198,7 @@ class Batcher:
     async def run(
         self,
         make: Callable[[], Transaction[A]],
-        mode: BatchMode,
+        mode: Mode,
         run_alone: Callable[[], Awaitable[A]],
     ) -> A:
         """Make one attempt to run a transaction: in a batch if it should be shared, else alone."""
@@ -218,7 +225,7 @@ class Batcher:
     def _should_share(self) -> bool:
         return self._callers > self._connections and self.loop.time() >= self._paused_until
 
-    async def _run_in_batch(self, shareable: Shareable[Any], mode: BatchMode) -> object:
+    async def _run_in_batch(self, shareable: Shareable[Any], mode: Mode) -> object:
         queue = _Queue(shareable.kind, mode)
         batch = self._latest.get(queue)
         if batch is not None and batch.accepts(shareable.key):
@@ -226,10 +233,16 @@ class Batcher:
         batch = Batch(mode)
         self._latest[queue] = batch
         answer = batch.add(shareable)  # first, because an eager task would begin at once
-        task = batch.start(self._attempt(batch))
+        task = batch.start(self._attempt_if_quicker(batch))
         self._tasks.add(task)
         task.add_done_callback(partial(self._forget, queue, batch))
         return await batch.wait(answer)
+
+    async def _attempt_if_quicker(self, batch: Batch) -> None:
+        # We decide only now, so that the callers who have arrived together all count.
+        adds_round_trips = batch.mode in {"statement", "unflushed"}
+        if not adds_round_trips or self._callers > _ROUND_TRIPS_OF_A_WRITE * self._connections:
+            await self._attempt(batch)
 
     def _forget(self, queue: _Queue, batch: Batch, task: asyncio.Task[None]) -> None:
         self._tasks.remove(task)

@@ -5,8 +5,11 @@ postgres_batches.py. Locks do not keep those members apart, and each sees what t
 written so far. So marking a transaction is a promise:
 
 * It changes no row that a transaction of the same kind, but with another key, reads or changes.
-* The only exception is a statement with `{AFTER_NEIGHBORS}`, which waits until the other members
-  have finished with their own rows. So the end of a child run may write to its parent's row.
+* The only exception is the end of a child run, which sends its exit to its parent. It does so last,
+  beginning with a statement that has `{AFTER_NEIGHBORS}`. That statement waits until the other
+  members have finished with their own rows, so a parent in the same batch has already ended.
+* Its first lock for writing is on the row that its key names. Members run in the order of their
+  keys, so two batches seldom deadlock. If they do, a short timeout ends their wait.
 
 A transaction that cannot keep this promise is not shared. That is so for all that touch permits,
 because the runs of one limit meet in its rows.

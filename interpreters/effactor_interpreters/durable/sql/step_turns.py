@@ -13,6 +13,8 @@ Invariants:
   transaction needs many loop iterations, and Postgres would end it if each ran a long step.
 * A run's first step queues behind the later steps of other runs, so a batch of new runs does not
   delay the runs in progress.
+* Claimed runs begin in the same iteration, and so can share a commit, until they have blocked the
+  loop. The others begin in later iterations.
 
 Rejected: threads for all `def` steps. That breaks sqlite3 connections, and code that relies on
 steps not being interleaved.
@@ -57,6 +59,19 @@ class StepTurns:
         self._first_steps = asyncio.Lock()
         # The semaphores that steps have acquired in this iteration of the event loop.
         self._acquired: list[asyncio.Semaphore] = []
+        self._first_run_began: float | None = None  # in this iteration, by the monotonic clock
+
+    async def wait_to_begin_run(self) -> None:
+        """Wait until a run that we have claimed may execute the code before its first step."""
+        while self._first_run_began is not None:
+            if time.monotonic() - self._first_run_began <= _BLOCKING_THRESHOLD:
+                return
+            await asyncio.sleep(0)
+        self._first_run_began = time.monotonic()
+        asyncio.get_running_loop().call_soon(self._forget_begun_runs)
+
+    def _forget_begun_runs(self) -> None:
+        self._first_run_began = None
 
     async def wait(self) -> None:
         """Wait until a step may start. For synchronous calls, use `wait_for_plain_call`."""
