@@ -6,17 +6,19 @@ import asyncio
 import gc
 import sys
 from contextlib import asynccontextmanager
+from dataclasses import dataclass, field
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from effactor import Actor, ActorSystem, stream_agents
+from effactor import Actor, ActorSystem, free_call, stream_agents
 from effactor.durable import Durable
 from effactor.errors import Livelock
-from effactor.interpreters import Simulation, simulate
+from effactor.interpreters import Simulation, explore, simulate
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator, Callable
+    from collections.abc import AsyncGenerator, Awaitable, Callable
 
 
 def test_an_error_in_the_cleanup_of_an_abandoned_task_is_not_printed(
@@ -177,5 +179,58 @@ def test_a_failed_run_leaves_no_coroutine_to_the_collector(
 
     assert simulate(scenario, max_steps=100).error is not None
     assert log == ["inner", "outer"]
+    gc.collect()
+    assert unraisable == []
+
+
+@dataclass
+class Plan:
+    shown: Awaitable[None] | None = None
+    hidden: list[Awaitable[None]] = field(default_factory=list["Awaitable[None]"], repr=False)
+
+
+async def waits_with_a_list() -> None:
+    steps = [asyncio.sleep(5), asyncio.sleep(5)]
+    for step in steps:
+        await step
+
+
+async def waits_with_a_field() -> None:
+    plan = Plan()
+    plan.shown = asyncio.sleep(5)
+    await asyncio.sleep(5)
+    await plan.shown
+
+
+async def waits_with_a_hidden_field() -> None:
+    plan = Plan(hidden=[asyncio.sleep(5), asyncio.sleep(5)])
+    for step in plan.hidden:
+        await step
+
+
+async def waits_with_a_program() -> None:
+    program = free_call(partial(asyncio.wait_for, asyncio.sleep(5), None))
+    await asyncio.sleep(5)
+    del program
+
+
+@pytest.mark.parametrize(
+    "work", [waits_with_a_hidden_field, waits_with_a_list, waits_with_a_field, waits_with_a_program]
+)
+def test_the_report_of_a_failure_keeps_no_coroutine_that_a_task_had_yet_to_await(
+    monkeypatch: pytest.MonkeyPatch, work: Any
+) -> None:
+    """Otherwise Python warns when the report is collected, which can be in a later test."""
+    unraisable: list[str] = []
+    monkeypatch.setattr(sys, "unraisablehook", lambda each: unraisable.append(str(each.exc_value)))
+
+    async def scenario(sim: Simulation) -> None:
+        violation(sim)
+        await asyncio.gather(work(), work())
+
+    failure = explore(scenario, 1).failure
+    assert failure is not None
+    failure.explain()
+    del failure
     gc.collect()
     assert unraisable == []

@@ -13,12 +13,13 @@ from __future__ import annotations
 
 import sys
 import warnings
+from contextlib import contextmanager
 from gc import get_referents
 from types import AsyncGeneratorType, CoroutineType, GeneratorType
 from typing import TYPE_CHECKING, Any, Final
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Generator, Iterator
 
 _AWAITS_IN_CLEANUP: Final = 1_000
 """How often a coroutine may await while it ends. It may catch `GeneratorExit` for ever."""
@@ -38,16 +39,25 @@ _WRAPPERS: Final = frozenset(
 
 def unwind(coroutine: Any) -> None:
     """Run all cleanups of *coroutine* without waiting. Ignore their errors, as the run is over."""
-    # A cleanup that is cut short drops coroutines that were never awaited, and open resources.
+    with dropping_quietly():
+        for _ in range(_AWAITS_IN_CLEANUP):
+            inner = list(_awaited_by(coroutine))
+            if all(map(_interrupt, (*reversed(inner), coroutine))):
+                return
+        _interrupt(coroutine)  # give up on the innermost coroutine, but not on its callers
+
+
+@contextmanager
+def dropping_quietly() -> Generator[None]:
+    """Hide the warnings and errors of the finalizers of objects that are freed in this block.
+
+    A run that is cut short drops coroutines that were never awaited, and open resources.
+    """
     hook = sys.unraisablehook
     sys.unraisablehook = lambda _unraisable: None
     try:
         with warnings.catch_warnings(action="ignore"):
-            for _ in range(_AWAITS_IN_CLEANUP):
-                inner = list(_awaited_by(coroutine))
-                if all(map(_interrupt, (*reversed(inner), coroutine))):
-                    return
-            _interrupt(coroutine)  # give up on the innermost coroutine, but not on its callers
+            yield
     finally:
         sys.unraisablehook = hook
 

@@ -49,7 +49,8 @@ class MemoryPlace(NamedTuple):
     """An access to a variable, a field, one item of a container, or all items of a container.
 
     Attributes:
-        owner: The object, or for a closure variable the function that defines it.
+        owner: The object, or for a closure variable the function that defines it. After the run,
+            `StepObserver` replaces it with a placeholder.
         key: Identifies the variable, field or item within the owner.
         text: How reports show the location, such as `rows['balance']`.
         writes: Whether the access is a write.

@@ -6,6 +6,7 @@ Invariants:
 
 * A field that its class hides from `repr` is never copied, nor is anything inside of it.
 * The work is bounded: after a limit the run continues without the tracer.
+* The user's objects are not kept beyond the run, because a report can live until a later test.
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ import re
 import sys
 import threading
 import traceback
-from collections import Counter
+from collections import Counter, defaultdict
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from inspect import CO_ASYNC_GENERATOR, CO_COROUTINE, CO_GENERATOR, getattr_static
@@ -41,6 +42,7 @@ from effactor_interpreters.fibers.source_lines import frames_of, line_of
 from effactor_interpreters.fibers.user_code import is_user_file
 from effactor_interpreters.simulation.events.events import Firing, MessageArrival, TakingFromInbox
 from effactor_interpreters.simulation.events.replica_paths import unique_path
+from effactor_interpreters.simulation.internals.unwinding import dropping_quietly
 from effactor_interpreters.simulation.reports.accesses import MemoryPlace, instructions, places
 from effactor_interpreters.simulation.reports.statement_lines import (
     is_written_by_user,
@@ -230,11 +232,31 @@ class StepObserver:
         return self
 
     def __exit__(self, *_error: object) -> None:
-        """Restore the previous trace function."""
+        """Restore the previous trace function, and release the user's objects."""
         sys.settrace(self._before)
         threading.settrace(self._before_in_threads)
-        self._end_write()
-        self._end_turn()
+        with dropping_quietly():
+            self._end_write()
+            self._end_turn()
+            self._release_objects()
+
+    def _release_objects(self) -> None:
+        """Drop the user's objects, which we have kept so that no other object gets their `id`.
+
+        They may hold a coroutine that a task had yet to await when the run ended. Python would warn
+        of it whenever it collects the report.
+        """
+        # A report only compares the owners of places, so a placeholder can replace each owner.
+        # No `id` is reused meanwhile, because all the owners exist already.
+        placeholders: defaultdict[int, object] = defaultdict(object)
+        for entry in self.entries.values():
+            for use in entry.uses:
+                if isinstance(use, VariableUse):
+                    use.place = use.place._replace(owner=placeholders[id(use.place.owner)])
+        self._built.clear()
+        self._clients.clear()
+        self._hidden.clear()
+        self._locks.clear()
 
     def _stop_if_too_expensive(self, world: SimulatedWorld) -> bool:
         """Stop tracing if it has become too expensive, and return whether it has stopped."""
