@@ -362,6 +362,21 @@ async def test_an_ask_that_timed_out_makes_room(system: ActorSystem, order: Any)
     await first
 
 
+@pytest.mark.parametrize("is_program", [False, True])
+async def test_a_tell_that_is_cancelled_while_it_waits_for_room_is_not_handled(
+    system: ActorSystem, *, is_program: bool
+) -> None:
+    ref = await system.spawn(Worker, mailbox=MemoryMailbox(1))
+    first = await busy_for(ref, 5.0)
+    await ref.tell(Job("queued"))
+    job = Job("cancelled")
+    with pytest.raises(TimeoutError):
+        async with asyncio.timeout(1):
+            await (system.run_free(free_tell(ref, job)) if is_program else ref.tell(job))
+    await first
+    assert await ref.ask(Job("end")) == [5.0, "queued", "end"]
+
+
 async def test_room_made_by_an_abandoned_ask_goes_to_who_has_waited_longest(
     system: ActorSystem,
 ) -> None:

@@ -47,6 +47,8 @@ class Entry:
         ended: Whether such a handler has ended, well or not.
         outcome: What its sender got: the reply, None for a tell, or what was raised.
         sender_left: Whether its sender was interrupted, and so waits no more.
+        is_irrevocable: Whether it is a tell that no longer waited for room when its sender left.
+            A tell in the mailbox stays there, even if its sender has not yet learnt of the room.
         lost: Whether its sender crashed meanwhile: it takes nothing back.
     """
 
@@ -65,6 +67,7 @@ class Entry:
     ended: bool = False
     outcome: Any = Pending
     sender_left: bool = False
+    is_irrevocable: bool = False
     lost: bool = False
 
 
@@ -102,6 +105,7 @@ class Ledger:
 
     Attributes:
         clock: Tells the seconds of the run's clock.
+        waits_for_room: Tells whether a message waits for room in a full mailbox.
         entries: All sendings, by the number of their message.
         lives: All instances, in the order they were made.
         begins_late: Whether a handler may begin with what is cancelled already.
@@ -110,8 +114,9 @@ class Ledger:
         broken: The first violation of an invariant, or None.
     """
 
-    def __init__(self, clock: Callable[[], float]) -> None:
+    def __init__(self, clock: Callable[[], float], waits_for_room: Callable[[Job], bool]) -> None:
         self.clock = clock
+        self.waits_for_room = waits_for_room
         self.begins_late = False
         self.overlaps = 0
         self.pools = False
@@ -162,6 +167,11 @@ class Ledger:
         self.demand(entry.outcome is Pending, "a sending ends once", entry)
         entry.outcome = outcome
 
+    def on_sender_left(self, entry: Entry) -> None:
+        """Note that the sender was cancelled or interrupted before its ask or tell returned."""
+        entry.sender_left = True
+        entry.is_irrevocable = entry.kind == "tell" and not self.waits_for_room(entry.job)
+
     def crashes(self, paths: list[str]) -> None:
         """Note that actors crash: their instances are gone, and what they sent is nobody's."""
         for path in paths:
@@ -187,8 +197,9 @@ class Ledger:
         life = self.life_of(actor)
         entry = self.entries[job.number]
         self.demand(not entry.handled, "no message is handled twice", entry, life)
+        is_cancelled = entry.sender_left and not entry.is_irrevocable
         self.demand(
-            self.begins_late or not (entry.sender_left or isinstance(entry.outcome, BaseException)),
+            self.begins_late or not (is_cancelled or isinstance(entry.outcome, BaseException)),
             "what its sender has cancelled is not handled",
             entry,
         )

@@ -69,7 +69,7 @@ class Play:
         self.system: Any = sim.system
         self.world: Any = inside["_world"]
         self.random = Random(f"workload {seed}")
-        self.ledger = Ledger(self.world.clock)
+        self.ledger = Ledger(self.world.clock, self._waits_for_room)
         self.refs: dict[str, ActorRef[Any]] = {}
         self.cells: list[Any] = []
         self.queues: list[Any] = []
@@ -90,6 +90,10 @@ class Play:
     def keep(self, what: Any) -> None:
         """Keep what was raised, as whoever looks at it later does, until all is over."""
         self.notes.setdefault("kept", []).append(what)
+
+    def _waits_for_room(self, job: Job) -> bool:
+        blocked = (sender for queue in self.queues for sender in queue.blocked)
+        return any(sender.envelope.message == job for sender in blocked)
 
     def left_in_coordination(self) -> Iterator[Any]:
         """List the fibers that still wait at queues and the like."""

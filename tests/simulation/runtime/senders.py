@@ -133,6 +133,6 @@ class Sender:
         if isinstance(outcome, BaseException) and not isinstance(outcome, Exception):
             # Cancelled, interrupted or closed.
             if not entry.lost:
-                entry.sender_left = True
+                self.ledger.on_sender_left(entry)
             raise outcome
         self.ledger.settles(entry, outcome)

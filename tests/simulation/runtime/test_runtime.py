@@ -7,6 +7,7 @@ Virtual actors have theirs in `test_virtual_actors`.
 
 from __future__ import annotations
 
+import asyncio
 import math
 from collections import Counter
 from typing import Any
@@ -17,9 +18,12 @@ from simulation.runtime import stream_agents, topics
 from simulation.runtime.campaign import SCENARIOS, Scenario, campaign, with_workload
 from simulation.runtime.invariants import no_timer_is_left
 from simulation.runtime.lives import a_long_queue
+from simulation.runtime.messages import Slow
 from simulation.runtime.play import Play
 
+from effactor import MemoryMailbox
 from effactor.interpreters import Simulation, replay, simulate
+from effactor_interpreters.runtime.state.mailbox import BlockedSender
 
 SCHEDULES = scaled(20)  # two workloads
 MORE: dict[Scenario, int] = {
@@ -132,6 +136,49 @@ def test_a_forgotten_timer_is_left_even_if_it_is_already_due(seconds: float) -> 
         no_timer_is_left(play)
 
     assert "no timers left" in str(simulate(scenario).error)
+
+
+async def _blocked_tell(play: Play, job: Slow) -> asyncio.Task[Any]:
+    """Return a task whose tell of *job* waits for room, behind one message in the mailbox."""
+    ref = await play.spawn("a", mailbox=MemoryMailbox(1))
+    sender = play.sender("client")
+    await sender.tell(ref, Slow(play.number(), (("pause", 5),)))
+    await asyncio.sleep(1)
+    await sender.tell(ref, Slow(play.number(), (("pause", 5),)))
+    telling = asyncio.create_task(sender.tell(ref, job))
+    await asyncio.sleep(1)
+    return telling
+
+
+def test_the_ledger_lets_a_tell_be_handled_that_got_room_before_its_sender_left() -> None:
+    async def scenario(sim: Simulation) -> None:
+        play = Play(sim, 0)
+        job = Slow(play.number(), ())
+        telling = await _blocked_tell(play, job)
+        [blocked] = play.queues[0].blocked
+        # The sender learns of the room only in its next step, so cancel it just before.
+        sim.always(lambda: not blocked.room.done() or telling.cancel() or True)
+        await asyncio.wait([telling])
+        assert telling.cancelled()
+        await play.finish()
+        assert play.ledger.entries[job.number].handled
+
+    run = simulate(scenario)
+    assert run.ok, run.error
+
+
+def test_the_ledger_finds_a_tell_that_got_room_after_its_sender_had_left(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(BlockedSender, "has_left", lambda _: False)
+
+    async def scenario(sim: Simulation) -> None:
+        play = Play(sim, 0)
+        telling = await _blocked_tell(play, Slow(play.number(), ()))
+        telling.cancel()
+        await play.finish()
+
+    assert "what its sender has cancelled is not handled" in str(simulate(scenario).error)
 
 
 @pytest.mark.search
