@@ -82,6 +82,26 @@ def test_a_command_blocks_until_data_comes_or_its_virtual_time_is_over(
     assert "waits for data in Redis" in told(run_once(scenario, url))
 
 
+def test_a_thread_that_polls_for_a_published_message_gets_it(url: str) -> None:
+    def receive() -> object:
+        with client_of(redis.Redis, url) as client, client.pubsub() as subscription:
+            subscription.subscribe("news")
+            while True:
+                message = subscription.get_message(ignore_subscribe_messages=True, timeout=0)
+                if message is not None:
+                    return message["data"]
+
+    async def scenario() -> object:
+        receiving = asyncio.create_task(asyncio.to_thread(receive))
+        await asyncio.sleep(0.01)
+        async with client_of(Redis, url) as client:
+            while not await client.publish("news", "a"):  # noqa: ASYNC110 - Redis has no event
+                await asyncio.sleep(0.01)
+        return await receiving
+
+    assert run_once(scenario, url).value == b"a"
+
+
 def test_a_short_timeout_never_ends_on_real_time(url: str) -> None:
     async def scenario() -> object:
         async with client_of(Redis, url) as client:

@@ -308,7 +308,7 @@ class MemorySocket(SimulatedSocket):
         self._network.record_listening(self._name)
 
     def accept(self) -> tuple[socket.socket, Any]:
-        self._block_thread("accept", EVENT_READ)
+        self._wait_or_poll("accept", EVENT_READ)
         self._check(errno.EINVAL if self._backlog is None else 0)
         if not self._backlog:
             raise self._would_block("accept")
@@ -326,7 +326,7 @@ class MemorySocket(SimulatedSocket):
 
     def connect_ex(self, address: Any, /) -> int:
         refuse_in_body(OPENS_CONNECTION)
-        self._block_thread("connect", EVENT_WRITE)
+        self._wait_or_poll("connect", EVENT_WRITE)
         self._check()
         if self._is_connected():
             return errno.EISCONN
@@ -570,7 +570,7 @@ class MemorySocket(SimulatedSocket):
         if flags & socket.MSG_OOB:
             raise escape("socket.send with MSG_OOB")
         refuse_in_body(USES_CONNECTION)
-        self._block_thread("send", EVENT_WRITE)
+        self._wait_or_poll("send", EVENT_WRITE)
         owner = self.process
         if owner is not None and owner is not self._network.participants.current_process():
             # Several processes share this socket, so killing its creator must not close it.
