@@ -17,7 +17,7 @@ import anyio.to_thread
 import pytest
 
 from effactor import Actor
-from effactor.errors import EscapedEffect
+from effactor.errors import Deadlock, EscapedEffect
 from effactor.interpreters import Simulation, explore, replay, simulate
 from effactor_interpreters.simulation.sandbox.threads import handover
 
@@ -140,6 +140,22 @@ def test_a_call_that_is_cancelled_before_it_began_never_runs() -> None:
 
     passes(scenario)
     assert {(False, False), (True, True)} <= seen
+
+
+def test_six_calls_that_wait_for_a_seventh_hang_only_in_a_default_executor_of_that_size() -> None:
+    async def scenario() -> None:
+        event = threading.Event()
+        waits = [asyncio.to_thread(event.wait) for _ in range(6)]
+        await asyncio.gather(*waits, asyncio.to_thread(event.set))
+
+    async def with_six_threads() -> None:
+        asyncio.get_running_loop().set_default_executor(ThreadPoolExecutor(6))
+        await scenario()
+
+    assert explore(scenario, 1).ok
+    failure = explore(with_six_threads, 1).failure
+    assert failure is not None
+    assert isinstance(failure.error, Deadlock)
 
 
 def test_a_pool_keeps_its_size_its_order_and_its_initializer() -> None:

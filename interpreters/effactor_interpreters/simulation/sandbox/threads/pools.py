@@ -55,7 +55,12 @@ _WAKING_MODULES: Final = frozenset(("asyncio.futures", thread_turn.__name__))
 """The modules whose done callbacks do nothing but wake the event loop."""
 
 _DEFAULT_WORKERS: Final = 32
-"""A fixed size for asyncio's default executor, whose real size depends on the machine."""
+"""A fixed size for asyncio's default executor, whose real size depends on the machine.
+
+This is the largest real size. Rejected: the smallest, which is 5. All nodes and replicas of a test
+share this executor, whereas each real process has its own, so correct programs would deadlock. And
+a race among more than five calls, which a larger machine has, could not be found.
+"""
 
 
 def _pool_of(threads: SimulatedThreads, executor: ThreadPoolExecutor) -> SimulatedPool:
