@@ -238,6 +238,64 @@ def test_a_connect_waits_for_the_partition_or_for_127_seconds(
     passes(scenario, order, schedules=2)
 
 
+@ORDERS
+@pytest.mark.parametrize("in_thread", [False, True])
+@pytest.mark.parametrize(
+    ("seconds_cut", "is_listening", "code"),
+    [(3, True, 0), (3, False, errno.ECONNREFUSED), (130, True, errno.ETIMEDOUT)],
+)
+def test_the_kernel_of_a_paused_actor_finishes_its_connect(
+    seconds_cut: int, code: int, order: Order, *, is_listening: bool, in_thread: bool
+) -> None:
+    async def attempt() -> int | None:
+        try:
+            if in_thread:
+                await asyncio.to_thread(socket.create_connection, ADDRESS)
+            else:
+                await asyncio.open_connection(*ADDRESS)
+        except OSError as error:
+            return error.errno
+        return 0
+
+    async def scenario(sim: Simulation) -> None:
+        server = await spawn_server(sim)
+        client = await sim.system.spawn(Node, "client")
+        sim.partition([client], [server])
+        if not is_listening:
+            sim.crash(server)
+        result = asyncio.create_task(inside(client, attempt))
+        await asyncio.sleep(2)
+        sim.pause(client)
+        await asyncio.sleep(seconds_cut)
+        sim.heal()
+        await asyncio.sleep(2)
+        # An attempt that began only after the pause would now have the opposite result.
+        if code == 0:
+            sim.partition([client], [server])
+        else:
+            sim.restart(server)
+        await asyncio.sleep(2)
+        sim.resume(client)
+        assert await result == code
+
+    passes(scenario, order, schedules=5)
+
+
+def test_a_blocking_connect_ends_after_the_partition_although_the_loop_is_blocked() -> None:
+    async def scenario(sim: Simulation) -> None:
+        sim.partition([await spawn_server(sim)], ["*"])
+        codes: list[int] = []
+        with socket.socket() as client:
+            thread = threading.Thread(target=lambda: codes.append(client.connect_ex(ADDRESS)))
+            thread.start()
+            await asyncio.sleep(2)
+            sim.heal()
+            thread.join()
+        assert codes == [0]
+
+    passes(scenario)
+
+
 def test_a_connect_that_has_timed_out_leaves_nothing_behind() -> None:
     async def scenario(sim: Simulation) -> None:
         sim.partition([await spawn_server(sim)], ["*"])

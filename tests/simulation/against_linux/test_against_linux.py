@@ -78,6 +78,15 @@ WITH_ROOT: Final = {
         Step("bob", "read", "c"),
     ],
     "a connect needs both directions": [MUTE, *CONNECT, HEAL],
+    "the kernel of a paused node finishes a connect": [
+        *(PARTITION, *CONNECT, Step("ann", "pause"), HEAL),
+        Step("bob", "send", "c"),
+        *(Step("ann", "resume"), READ),
+    ],
+    "the kernel of a paused node is refused": [
+        *(PARTITION, CRASH, CONNECT_TO_ECHO, Step("ann", "pause"), HEAL, RESTART),
+        Step("ann", "resume"),
+    ],
     "a node dies silently behind a partition": [
         *(*CONNECT, PARTITION, CRASH, READ, WAIT_FOR_DATA),
         Step("ann", "connect", "late", "bob"),
@@ -124,6 +133,8 @@ SEEN_ON_LINUX: Final = {
     ),
     "a connect waits for the partition or for its timeout": "TimeoutError / ok / ok / ok / 05",
     "a connect needs both directions": "ok / ok",
+    "the kernel of a paused node finishes a connect": "ok / ok / ok / 05",
+    "the kernel of a paused node is refused": "ECONNREFUSED",
     "a node dies silently behind a partition": (
         "ok / ok / TimeoutError / end of stream / ECONNREFUSED / ok / EPIPE"
     ),

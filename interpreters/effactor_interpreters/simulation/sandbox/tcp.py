@@ -341,6 +341,8 @@ class MemorySocket(SimulatedSocket):
         self._server = self._network.label(address)
         self._last_peer_actor = self._network.last_owner_at(self.type, address)
         code = self._connect(address)
+        if code == errno.EINPROGRESS and self._timeout != 0:
+            return self._wait_for_held_connect(address)
         # Blocking sockets and Unix sockets return the result immediately. A non-blocking TCP socket
         # reports it later, through `SO_ERROR`.
         if self._timeout != 0 or self.family == AF_UNIX or code == errno.EINPROGRESS:
@@ -350,7 +352,8 @@ class MemorySocket(SimulatedSocket):
 
     def _report_connect(self, code: int) -> None:
         self._error = code
-        self._on_peer_event(News.REFUSED if code else News.CONNECTED)
+        if self._timeout == 0:  # a thread that waits in `connect` has an event of its own
+            self._on_peer_event(News.REFUSED if code else News.CONNECTED)
 
     def _listener_at(self, address: Any) -> MemorySocket | None:
         for each in self._network.sockets.values():
@@ -376,12 +379,10 @@ class MemorySocket(SimulatedSocket):
         if lead_outside is None:
             network.ownership.add_node(self.actor)
         if self._cut_way_to(address) is not None:
-            if self._timeout == 0:
-                self._hold_connect(address, network.clock.nanoseconds + _CONNECT_SECONDS * SECOND)
-                return errno.EINPROGRESS
-            seconds = min(self._timeout or _CONNECT_SECONDS, _CONNECT_SECONDS)
-            if not self._wait_for_way_to(address, seconds):
-                return _OWN_TIMEOUT if seconds < _CONNECT_SECONDS else errno.ETIMEDOUT
+            if self._timeout != 0 and not self._blocks_thread():
+                raise self._would_block("connect")
+            self._hold_connect(address, network.clock.nanoseconds + _CONNECT_SECONDS * SECOND)
+            return errno.EINPROGRESS
         listener = self._listener_at(address)
         if listener is None and lead_outside is None:
             network.refused[self._server] = address
@@ -396,15 +397,28 @@ class MemorySocket(SimulatedSocket):
             self._gateway = lead_outside(self, address)
         return 0
 
-    def _wait_for_way_to(self, address: Any, seconds: float) -> bool:
-        """Block this thread until the partition ends. Return False if the attempt times out."""
-        if not self._blocks_thread():
-            raise self._would_block("connect")
-        wait = ThreadWait("socket.connect", lambda: self._cut_way_to(address) is None, seconds)
-        return self._network.threads.wait(wait)
+    def _wait_for_held_connect(self, address: Any) -> int:
+        """Block this thread until its attempt to connect has ended, and return the errno.
+
+        The attempt has events of its own, because a kernel continues it while the thread is paused.
+        Those events need the event loop. So the thread also watches the partition and the time
+        itself, in case the loop is blocked.
+        """
+
+        def can_continue() -> bool:
+            return self._held_connect is None or self._cut_way_to(address) is None
+
+        seconds = min(self._timeout or _CONNECT_SECONDS, _CONNECT_SECONDS)
+        if not self._network.threads.wait(ThreadWait("socket.connect", can_continue, seconds)):
+            self._end_held_connect()
+            return _OWN_TIMEOUT if seconds < _CONNECT_SECONDS else errno.ETIMEDOUT
+        if self._held_connect is not None:
+            self._continue_connect()
+        self._check()
+        return self._take_error()
 
     def _hold_connect(self, address: Any, deadline: int) -> None:
-        """Continue a non-blocking attempt to connect when the partition ends, or at *deadline*."""
+        """Continue an attempt to connect when the partition ends, or at *deadline*."""
         way = self._cut_way_to(address)
         assert way is not None
         scheduler = self._network.scheduler
