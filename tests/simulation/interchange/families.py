@@ -10,6 +10,7 @@ from dataclasses import MISSING, fields, is_dataclass, replace
 from random import Random
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar, get_args
 
+import pytest
 from simulation.interchange import steps as s
 
 from effactor import Directive
@@ -414,5 +415,9 @@ def check_with_shrinking(check: Callable[[T], object], scenario: T) -> None:
         return False
 
     if fails(scenario):
-        shrunk(scenario, fails)
+        try:
+            shrunk(scenario, fails)
+        except pytest.fail.Exception as timeout:
+            # Each failing search may use all its runs, so the test's time can end while we shrink.
+            raise errors[-1] from timeout
         raise errors[-1]

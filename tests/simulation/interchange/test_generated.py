@@ -157,6 +157,9 @@ ONCE_MISSED: Final = {
     "a pool of threads stops after a choice that leaves no entry": scenario_of(
         "handlers in threads", "any idle 50 114017"
     ),
+    "steps that leave no entry decide the order of the ready tasks": scenario_of(
+        "handlers", "asyncio idle 50 132045"
+    ),
 } | {
     f"{family} {seed}": scenario_of(family, str(seed))
     for family, seeds_of_family in {
@@ -231,3 +234,14 @@ def test_a_failure_shrinks_to_a_small_scenario() -> None:
     asks = (Tell("b"), Ask("a", Work((Sleep(2),), "async")))
     scenario = Scenario((Work((Sleep(1), Both("gather", asks, asks))), Work(asks, "program")))
     assert shrunk(scenario, lambda each: "Ask" in repr(each)) == Scenario((Work((Ask("a"),)),))
+
+
+def test_a_timeout_while_shrinking_does_not_hide_the_failure() -> None:
+    def check(numbers: tuple[int, ...]) -> None:
+        if len(numbers) < 2:
+            pytest.fail("Timeout")  # as pytest-timeout does
+        raise AssertionError("no order has it")
+
+    with pytest.raises(AssertionError, match="no order has it") as raised:
+        check_with_shrinking(check, (1, 2, 3))
+    assert raised.value.__notes__ == ["in (2, 3)"]
