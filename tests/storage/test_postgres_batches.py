@@ -170,6 +170,7 @@ async def test_another_kind_or_mode_an_equal_key_and_a_plain_transaction_share_n
         write(ledger.member("e"), is_one_statement=True),
         ledger.write("a"),
     )
+    assert kinds_of(ids) == [int] * 6
     assert ids[0] == ids[3]
     assert len(set(ids)) == 5
 
@@ -195,8 +196,9 @@ async def test_a_batch_stops_waiting_for_a_lock_before_the_server_looks_for_dead
     assert await ledger.together(ledger.database.write(ledger.member("a", sql=sql))) == [1]
 
 
-async def test_nothing_of_a_batch_stays_in_memory(ledger: Ledger) -> None:
-    await ledger.together(*map(ledger.write, "aab"))
+@pytest.mark.parametrize("keys", ["ab", "aab"], ids=["one batch", "two batches"])
+async def test_nothing_of_a_batch_stays_in_memory(ledger: Ledger, keys: str) -> None:
+    await ledger.together(*map(ledger.write, keys))
     batcher = ledger.database._current_batcher()
     assert not batcher._tasks
     assert not batcher._latest
@@ -371,11 +373,11 @@ async def test_a_cancellation_after_the_commit_was_sent_makes_nobody_run_again(
     def cancel() -> None:
         tasks[cancelled].cancel()
 
-    tasks = ledger.start(ledger.write("a"), ledger.write("b"), ledger.write("c", soon(cancel)))
+    tasks = ledger.start(ledger.write("a"), ledger.write("b", soon(cancel)))
     results = await outcomes(tasks)
     assert isinstance(results.pop(cancelled), asyncio.CancelledError)
-    assert kinds_of(results) == [int, int]
-    assert await ledger.names() == ["a", "b", "c"]
+    assert kinds_of(results) == [int]
+    assert await ledger.names() == ["a", "b"]
     assert set(ledger.attempts.values()) == {1}
 
 
