@@ -206,7 +206,7 @@ class Batcher:
         try:
             if isinstance(make, Shareable) and self._should_share():
                 with suppress(_RunAlone):
-                    shareable = cast("Shareable[Any]", make)
+                    shareable = cast("Shareable[A]", make)
                     return cast("A", await self._run_in_batch(shareable, mode))
             return await run_alone()
         finally:
