@@ -215,20 +215,20 @@ class Load(NamedTuple):
 
 
 LOADS: Final = (
-    Load("a run of one step, 100 at once", _runs_at_once, 100, at_most(1.0), 0.67),
-    Load(f"a job from a backlog of {BACKLOG:,}", backlog, BACKLOG, at_most(1.0), 0.7),
-    Load("a child, of 50", _children, 50, at_most(4.5), 1.5),
+    Load("a run of one step, 100 at once", _runs_at_once, 100, at_most(1.0), 0.88),
+    Load(f"a job from a backlog of {BACKLOG:,}", backlog, BACKLOG, at_most(1.0), 0.99),
+    Load("a child, of 50", _children, 50, at_most(4.5), 2.0),
     Load(
         "a message to one of 100 persistent actors",
         partial(_messages, writes=_WRITES_OF_ONE_ASKER),
         100,
         at_most(0.3),
-        0.13,
+        0.18,
     ),
-    Load("a timer that is set and rung, 100 at once", _timers, 100, at_most(3), 0.82),
-    Load("a lone run of one step", _lone_runs, 50, at_most(12, COUNT_MARGIN), 2.7),
-    Load("a lone step, in one run of 200", _lone_steps, 200, at_most(1.1, COUNT_MARGIN), 0.65),
-    Load("a lone message", _lone_messages, 200, at_most(2, COUNT_MARGIN), 0.58),
+    Load("a timer that is set and rung, 100 at once", _timers, 100, at_most(3), 1.4),
+    Load("a lone run of one step", _lone_runs, 50, at_most(12, COUNT_MARGIN), 2.9),
+    Load("a lone step, in one run of 200", _lone_steps, 200, at_most(1.1, COUNT_MARGIN), 0.48),
+    Load("a lone message", _lone_messages, 200, at_most(2, COUNT_MARGIN), 0.57),
 )
 
 

@@ -144,9 +144,9 @@ class Load:
 
 
 LOADS: Final = (
-    Load("a step, in one run of 200", lambda each: each.steps, 1, 200, 2.0),
-    Load("a step, in 100 runs of 3", lambda each: each.steps, 100, 3, 2.1),
-    Load("a child run, of 50 at once", lambda each: each.children, 1, 50, 1.4),
+    Load("a step, in one run of 200", lambda each: each.steps, 1, 200, 3.3),
+    Load("a step, in 100 runs of 3", lambda each: each.steps, 100, 3, 2.4),
+    Load("a child run, of 50 at once", lambda each: each.children, 1, 50, 3.0),
     Load(f"a queued run, of 100, {QUEUE_WIDTH} at once", lambda each: each.queued, 100, 1, 1.8),
 )
 

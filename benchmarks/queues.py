@@ -31,8 +31,8 @@ TOPIC = "queues"
 
 DELAY: Final = 0.001  # seconds for each round trip
 # How many times as fast effactor is: by processor time, and with the delay by the clock.
-_BASELINES: Final = {"procrastinate": 2.0, "huey on Postgres": 1 / 2.1, "huey on Redis": 1 / 9}
-_BASELINE_WITH_DELAY: Final = 7.4
+_BASELINES: Final = {"procrastinate": 1.5, "huey on Postgres": 1 / 3.2, "huey on Redis": 1 / 5}
+_BASELINE_WITH_DELAY: Final = 6.6
 _LONGEST_START: Final = 60.0  # seconds, after which we assume that the proxy has failed
 _SPAWN: Final = multiprocessing.get_context("spawn")
 
