@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import gc
+import socket
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from functools import partial
@@ -60,8 +61,11 @@ class RaftNode(Actor[str]):
 @pytest.mark.filterwarnings("ignore:unclosed file:ResourceWarning")  # a crash closes no journal
 @pytest.mark.parametrize("schedules", [4, pytest.param(30, marks=pytest.mark.campaign)])
 def test_the_nodes_of_pysyncobj_agree_and_keep_what_they_have_committed(
-    schedules: int, tmp_path: Path
+    schedules: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    # Importing the library replaces this function with one for Windows. Later tests need it back.
+    monkeypatch.setattr(socket, "inet_ntop", socket.inet_ntop)
+
     async def scenario(sim: Simulation) -> None:
         folder = Path(mkdtemp(dir=tmp_path))
         nodes = [await sim.system.spawn(partial(RaftNode, name, folder), name) for name in PORTS]

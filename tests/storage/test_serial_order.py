@@ -9,6 +9,7 @@ from __future__ import annotations
 import json
 import re
 import time
+from collections import Counter
 from functools import partial
 from pathlib import Path
 from random import Random
@@ -72,6 +73,20 @@ class Comparison(NamedTuple):
     in_lockstep: Outcome | None
     one_by_one: Outcome | None
 
+    def differences(self) -> list[str]:
+        """Describe what differs. pytest would need minutes to compare the texts of large tables."""
+        together, serial = self
+        if together is None or serial is None:
+            return [f"a member has raised only {'in lockstep' if serial else 'in serial order'}"]
+        results = [
+            f"{key}: {together.results[key]!r} instead of {result!r}"
+            for key, result in serial.results.items()
+            if together.results[key] != result
+        ]
+        added = Counter(together.rows) - Counter(serial.rows)
+        missing = Counter(serial.rows) - Counter(together.rows)
+        return [*results, *(f"added: {row}" for row in added), *(f"lost: {row}" for row in missing)]
+
 
 @pytest.fixture
 async def database(postgres_server: PostgresNode) -> AsyncIterator[PostgresDatabase]:
@@ -131,7 +146,8 @@ async def check(database: PostgresDatabase, kind: Kind, cases: range) -> None:
     committed = 0
     for seed in cases:
         comparison = await database.write(partial(compare, kind, seed))
-        assert comparison.in_lockstep == comparison.one_by_one, f"seed {seed}"
+        are_equal = comparison.in_lockstep == comparison.one_by_one
+        assert are_equal, f"seed {seed}: {comparison.differences()}"
         committed += comparison.one_by_one is not None
     assert committed >= len(cases) / 2
 
