@@ -6,11 +6,14 @@ That needs private names of asyncio, so the gate also runs this file on the newe
 from __future__ import annotations
 
 import asyncio
+import sys
 from typing import TYPE_CHECKING, Any
 
 import pytest
+from waiting import TIMEOUT
 
-from effactor import Actor, ActorSystem
+from effactor import Actor, ActorSystem, Do, free_call, free_sleep, program
+from effactor.durable import Durable
 from effactor.programs._step_keys import KeyedWork, KeyScope, ScopeExecution
 from effactor_interpreters.durable.performing.awaited_tasks import (
     has_concurrent_tasks,
@@ -19,6 +22,7 @@ from effactor_interpreters.durable.performing.awaited_tasks import (
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Coroutine
+    from pathlib import Path
 
     Call = Coroutine[Any, Any, bool]
     Way = Callable[[Call], Awaitable[object]]
@@ -91,3 +95,30 @@ async def test_only_a_task_that_the_step_has_started_and_does_not_await_is_concu
         assert await in_a_chain(call()) is True
     release.set()
     await asyncio.gather(unrelated, own)
+
+
+async def one() -> int:
+    return 1
+
+
+@program
+def two_steps_with_a_nap() -> Do[int]:
+    first = yield from free_call(one)
+    yield from free_sleep(0.02)
+    return first + (yield from free_call(one))
+
+
+if sys.version_info >= (3, 12):
+
+    def test_a_timer_fires_after_a_step_whose_task_has_started_eagerly(tmp_path: Path) -> None:
+        async def main() -> int:
+            asyncio.get_running_loop().set_task_factory(asyncio.eager_task_factory)
+            store = f"sqlite:///{tmp_path / 'runs.db'}"
+            async with (
+                asyncio.timeout(TIMEOUT),
+                ActorSystem() as system,
+                Durable(system, store, [two_steps_with_a_nap]) as durable,
+            ):
+                return await durable.run(two_steps_with_a_nap(), id="nap")
+
+        assert asyncio.run(main()) == 2

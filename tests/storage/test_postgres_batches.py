@@ -200,7 +200,7 @@ async def test_a_batch_stops_waiting_for_a_lock_before_the_server_looks_for_dead
 async def test_nothing_of_a_batch_stays_in_memory(ledger: Ledger, keys: str) -> None:
     await ledger.together(*map(ledger.write, keys))
     batcher = ledger.database._current_batcher()
-    assert not batcher._tasks
+    assert not batcher._batches
     assert not batcher._latest
 
 
@@ -508,6 +508,28 @@ async def test_after_a_statement_that_takes_too_long_callers_run_alone_for_a_whi
         monkeypatch.setattr(loop, "time", lambda: clock() + 60)
         assert len(set(await ledger.together(*map(ledger.write, "ef")))) == 1
         assert await ledger.names() == list("abcdef")
+
+
+async def test_a_slow_batch_fails_none_of_the_callers_that_queue_behind_it(
+    postgres_url: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def add_slowly_at_first(name: str) -> Transaction[None]:
+        yield from ledger.member(name)()
+        # Each statement is answered in time, but the batch would keep its connection for long.
+        for _ in range(1000 if ledger.attempts[name] == 1 else 0):
+            yield from execute("SELECT pg_sleep(0.05)::text")
+
+    async with ledger_at(postgres_url) as ledger:
+        monkeypatch.setattr(postgres, "STATEMENT_TIMEOUT", 4)
+        slow = [Shareable(Kind.START_RUN, n, partial(add_slowly_at_first, n)) for n in "ab"]
+        slow_batch = ledger.start(*map(ledger.database.write, slow))
+        await until(lambda: ledger.attempts["a"])
+        unshared = ledger.database.write(ledger.member("e").make)
+        ids = await ledger.together(ledger.write("c"), ledger.write("d"), unshared)
+        assert kinds_of(ids) == [int] * 3
+        assert len(set(ids)) == 3  # the queued batch might have been as slow
+        assert await outcomes(slow_batch) == [None, None]
+        assert await ledger.names() == list("abcde")
 
 
 async def test_a_paused_process_holds_the_rows_of_its_batch_only_until_its_timeout(

@@ -22,8 +22,9 @@ Invariants:
 * The transaction of a cancelled caller is not committed, unless COMMIT was already sent. From then
   on, a cancellation makes no other member run again.
 * A batch has a task of its own, which ends when its last caller has left.
-* After a statement of a batch has timed out, all callers run alone for a while. The cause may have
-  been the size of its values, and then each further batch would waste as much time.
+* After the statements of a batch have timed out, all callers run alone for a while, also those of
+  the batches that have not begun. The cause may have been the size of its values, and then each
+  further batch would waste as much time.
 """
 
 from __future__ import annotations
@@ -192,7 +193,7 @@ class Batcher:
         self._attempt = attempt
         self._callers = 0
         self._latest: dict[_Queue, Batch] = {}
-        self._tasks: set[asyncio.Task[None]] = set()
+        self._batches: dict[asyncio.Task[None], Batch] = {}
         self._paused_until = -math.inf  # by the clock of the loop
 
     async def run(
@@ -215,10 +216,13 @@ class Batcher:
     def pause(self) -> None:
         """Let all callers run alone for a while, because a batch has got no answer in time."""
         self._paused_until = self.loop.time() + _PAUSE_AFTER_TIMEOUT
+        for task, batch in self._batches.items():
+            if not batch.has_begun:
+                task.cancel()
 
     async def wait_for_abandoned_batches(self) -> None:
         """Wait until the batches whose callers have all left have given up their connections."""
-        abandoned = [task for task in self._tasks if task.cancelling()]
+        abandoned = [task for task in self._batches if task.cancelling()]
         if abandoned:
             await asyncio.wait(abandoned)
 
@@ -234,8 +238,8 @@ class Batcher:
         self._latest[queue] = batch
         answer = batch.add(shareable)  # first, because an eager task would begin at once
         task = batch.start(self._attempt_if_quicker(batch))
-        self._tasks.add(task)
-        task.add_done_callback(partial(self._forget, queue, batch))
+        self._batches[task] = batch
+        task.add_done_callback(partial(self._forget, queue))
         return await batch.wait(answer)
 
     async def _attempt_if_quicker(self, batch: Batch) -> None:
@@ -244,7 +248,7 @@ class Batcher:
         if not adds_round_trips or self._callers > _ROUND_TRIPS_OF_A_WRITE * self._connections:
             await self._attempt(batch)
 
-    def _forget(self, queue: _Queue, batch: Batch, task: asyncio.Task[None]) -> None:
-        self._tasks.remove(task)
+    def _forget(self, queue: _Queue, task: asyncio.Task[None]) -> None:
+        batch = self._batches.pop(task)
         if self._latest.get(queue) is batch:
             del self._latest[queue]
