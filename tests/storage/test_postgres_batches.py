@@ -366,18 +366,20 @@ async def test_a_cancellation_before_the_commit_stores_only_the_other_members(
     assert ledger.attempts == {"a": 1, "b": 2, "c": 2}
 
 
+@pytest.mark.parametrize("names", ["ab", "abc"])
 @pytest.mark.parametrize("cancelled", [0, 1])
 async def test_a_cancellation_after_the_commit_was_sent_makes_nobody_run_again(
-    ledger: Ledger, cancelled: int
+    ledger: Ledger, cancelled: int, names: str
 ) -> None:
     def cancel() -> None:
         tasks[cancelled].cancel()
 
-    tasks = ledger.start(ledger.write("a"), ledger.write("b", soon(cancel)))
+    *others, last = list(names)
+    tasks = ledger.start(*map(ledger.write, others), ledger.write(last, soon(cancel)))
     results = await outcomes(tasks)
     assert isinstance(results.pop(cancelled), asyncio.CancelledError)
-    assert kinds_of(results) == [int]
-    assert await ledger.names() == ["a", "b"]
+    assert kinds_of(results) == [int] * len(others)
+    assert await ledger.names() == list(names)
     assert set(ledger.attempts.values()) == {1}
 
 
