@@ -49,11 +49,16 @@ CREATE_INDEX: Final = re.compile(
     rf"CREATE (?:UNIQUE )?INDEX (?:IF NOT EXISTS )?{OWN_NAME} ON (?P<table>{OWN_NAME}) \(.+"
 )
 
+REPAIRS: Final = {(2, 1), (2, 2), (2, 3), (2, 4)}
+"""The statements that complete the earliest stores: a key, and indexes on existing tables."""
+
 
 def refused_statements(files: dict[str, str]) -> list[str]:
     refused: list[str] = []
     migrations_by_table: dict[str, int] = {}
     for change in changes_in(files):
+        if (change.migration, change.statement) in REPAIRS:
+            continue
         sql = " ".join(change.sql.split())
         if table := CREATE_TABLE.fullmatch(sql):
             is_allowed = table["table"] not in migrations_by_table

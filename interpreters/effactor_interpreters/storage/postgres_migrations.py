@@ -29,10 +29,11 @@ from effactor_interpreters.storage.postgres_schema import (
 )
 from effactor_interpreters.storage.schema import (
     FIRST_STORE_FORMAT,
+    REQUIRED_COLUMN,
     SchemaChange,
-    all_changes,
     creation_script,
     history_insert,
+    later_changes,
     latest_format,
     too_old_message,
 )
@@ -51,6 +52,7 @@ _TRANSACTION: Final = """\
 BEGIN ISOLATION LEVEL READ COMMITTED;
 SET LOCAL statement_timeout = 0;
 SET LOCAL lock_timeout = 0;
+SET LOCAL client_min_messages = warning;
 DO $migration$ BEGIN
     {catalog_only}
     PERFORM pg_advisory_xact_lock(hashtext('effactor migrations of {schema}'));
@@ -100,7 +102,19 @@ _CREATE: Final = """\
 
 _REFUSE_OLD: Final = """\
     IF (SELECT format FROM "{schema}".effactor_format) < {format} THEN
-        RAISE 'the store cannot be used: {reason}', (SELECT format FROM "{schema}".effactor_format);
+        RAISE 'the store cannot be used: {old_format}',
+            (SELECT format FROM "{schema}".effactor_format);
+    END IF;
+    IF NOT EXISTS (
+        SELECT FROM pg_attribute
+        WHERE attrelid = to_regclass('"{schema}".{table}') AND attname = '{column}'
+    ) THEN
+        RAISE 'the store cannot be used: {old_tables}';
+    END IF;"""
+
+_REQUIRE_PREVIOUS: Final = """\
+    IF NOT {has_previous} THEN
+        RAISE 'migration {migration} needs the statements before it, which have failed';
     END IF;"""
 
 # The SQL template that applies a migration. It tries repeatedly to lock the table, usually with a
@@ -110,11 +124,9 @@ _REFUSE_OLD: Final = """\
 # deadlock check does the cancelling:
 # https://postgrespro.com/list/id/651.1422573242@sss.pgh.pa.us
 _APPLY: Final = """\
+{precondition}
     IF {has_this} THEN
         RETURN;
-    END IF;
-    IF NOT {has_previous} THEN
-        RAISE 'migration {migration} needs the statements before it, which have failed';
     END IF;
     FOR lock_attempt IN 1..1000000 LOOP
         PERFORM set_config(
@@ -173,13 +185,11 @@ def script_to_create(schema: str) -> str:
 
 def script_to_apply(schema: str, change: SchemaChange) -> str:
     """Return the script that applies one migration statement, unless it was already applied."""
-    changes = all_changes()
-    previous = changes[changes.index(change) - 1]
     body = _APPLY.format(
         schema=schema,
         migration=change.migration,
         has_this=_HAS_CHANGE.format(schema=schema, change=change),
-        has_previous=_HAS_CHANGE.format(schema=schema, change=previous),
+        precondition=_precondition(schema, change),
         statement=in_schema(schema, change.sql),
         history_insert=in_schema(schema, history_insert(change)),
         format=change.format,
@@ -189,17 +199,28 @@ def script_to_apply(schema: str, change: SchemaChange) -> str:
     return _transaction(schema, body)
 
 
+def _precondition(schema: str, change: SchemaChange) -> str:
+    """Return the PL/pgSQL that raises unless the store is ready for *change*."""
+    changes = later_changes()
+    position = changes.index(change)
+    if position > 0:
+        has_previous = _HAS_CHANGE.format(schema=schema, change=changes[position - 1])
+        return _REQUIRE_PREVIOUS.format(has_previous=has_previous, migration=change.migration)
+    table, column = REQUIRED_COLUMN
+    return _REFUSE_OLD.format(
+        schema=schema,
+        format=FIRST_STORE_FORMAT,
+        table=table,
+        column=column,
+        old_format=too_old_message("format %"),
+        old_tables=too_old_message(),
+    )
+
+
 def script_for_any_store(schema: str) -> str:
     """Return the script that creates a store, or upgrades an existing one to this release."""
-    refusal = _REFUSE_OLD.format(
-        schema=schema, format=FIRST_STORE_FORMAT, reason=too_old_message("%")
-    )
-    parts = [
-        f"-- A new store gets all tables at once.\n{script_to_create(schema)}",
-        _transaction(schema, refusal),
-    ]
-    for change in all_changes():
-        if change.migration > 1:  # every existing store was created with migration 1
-            title = f"-- Migration {change.migration}, statement {change.statement}."
-            parts.append(f"{title}\n{script_to_apply(schema, change)}")
+    parts = [f"-- A new store gets all tables at once.\n{script_to_create(schema)}"]
+    for change in later_changes():
+        title = f"-- Migration {change.migration}, statement {change.statement}."
+        parts.append(f"{title}\n{script_to_apply(schema, change)}")
     return "\n".join(parts)

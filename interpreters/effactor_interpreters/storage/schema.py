@@ -5,7 +5,8 @@ lacks. The highest row of `effactor_migrations` names the last statement that a 
 
 To change the tables, add a file with the next number, such as "0002_priorities.sql":
 
-* Never change the statements of a file that was released. `;` and `--` may not occur in a literal.
+* Never change a file that is on main: each commit there is a release. `;` and `--` may not occur
+  in a literal.
 * The previous release keeps running, and on Postgres each statement commits by itself. So only add
   tables with their indexes, and columns that allow NULL or have a constant default. An index on an
   existing table would block its writers while it is built.
@@ -23,6 +24,12 @@ Invariants:
 * A statement and its row in `effactor_migrations` are committed together, under a lock.
 * Only `Database.migrate` changes existing tables. Clients, commands and `check` do not call it.
 * A release ignores the migrations of later releases, unless they have raised the format.
+* A store that is too old to migrate is refused before anything is written to it.
+
+The first file had several forms before it was frozen, so a store's count of its statements means
+nothing, and we never apply them to an existing store. The second file completes the stores since
+commit d51329ad0. They keep the column `effactor_rounds.items_at_end`, which only their own release
+uses. Older stores lack `REQUIRED_COLUMN`.
 """
 
 from __future__ import annotations
@@ -41,8 +48,10 @@ REQUEST_COLUMNS: Final = (
 """The columns of `effactor_requests` that describe a start or a signal."""
 
 FIRST_STORE_FORMAT: Final = 6
-"""The table format version of effactor 0.1. For that of runs, see durable/records/formats.py.
-"""
+"""The oldest format of the tables that we read. Runs have their own: durable/records/formats.py."""
+
+REQUIRED_COLUMN: Final = ("effactor_actors", "backend")
+"""A table and one of its columns. A store without that column is too old to migrate."""
 
 _CREATE_HISTORY: Final = """CREATE TABLE effactor_migrations (
     migration bigint,
@@ -81,6 +90,11 @@ def migration_files() -> dict[str, str]:
 def all_changes() -> tuple[SchemaChange, ...]:
     """Return the statements of all migrations, in order."""
     return changes_in(migration_files())
+
+
+def later_changes() -> list[SchemaChange]:
+    """Return the statements that an existing store may lack: all but those of the first file."""
+    return [change for change in all_changes() if change.migration > 1]
 
 
 def changes_in(migrations: dict[str, str]) -> tuple[SchemaChange, ...]:
@@ -125,7 +139,7 @@ def missing_changes() -> Transaction[list[SchemaChange]]:
     """List the migration statements that have not been applied to the store yet, in order."""
     rows = yield from execute("SELECT migration, statement FROM effactor_migrations")
     latest = max(((migration, statement) for migration, statement in rows), default=(0, 0))
-    return [change for change in all_changes() if (change.migration, change.statement) > latest]
+    return [change for change in later_changes() if (change.migration, change.statement) > latest]
 
 
 def check_format(path: str, stored_format: int) -> None:
@@ -137,13 +151,13 @@ def check_format(path: str, stored_format: int) -> None:
             f"{latest_format()}; upgrade effactor",
         )
     if stored_format < FIRST_STORE_FORMAT:
-        raise StoreFailed(path, too_old_message(str(stored_format)))
+        raise StoreFailed(path, too_old_message(f"format {stored_format}"))
 
 
-def too_old_message(stored_format: str) -> str:
+def too_old_message(form: str = f"an early form of format {FIRST_STORE_FORMAT}") -> str:
     """Return the error message for a store that predates the first release."""
     return (
-        f"it has format {stored_format}, from before the first release, which {this_release()} "
+        f"it has {form}, from before the first release, which {this_release()} "
         "cannot read; finish its runs with the code that wrote it, and use a new one"
     )
 
