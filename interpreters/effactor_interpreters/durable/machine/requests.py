@@ -132,6 +132,7 @@ class Requests:
         timers: The open timers.
         repeatable_steps: The steps that the run may perform again.
         error_guard: Decides whether an error may propagate, or makes the run stuck.
+        format: The format whose rules hold for the run.
         seed: The run's seed, from which we derive random draws and step keys.
         progress: The encoded value of the latest `free_progress`, or None.
         new_progress: The encoded values of all `free_progress` calls since the current event.
@@ -153,6 +154,7 @@ class Requests:
         self.timers: Final = RunTimers()
         self.repeatable_steps: Final = RepeatableSteps(self._is_in_flight)
         self.error_guard: Final = error_guard
+        self.format: Final = run.format
         self.seed: str = ""
         self.progress: str | None = None
         self.new_progress: Final[list[str]] = []
@@ -566,6 +568,7 @@ class Requests:
             entry.rejected_results,
             self.seed,
             encoded,
+            self.format,
         )
         if shared_key is not None:
             shared_key.text = key_position

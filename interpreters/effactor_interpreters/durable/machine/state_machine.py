@@ -91,6 +91,7 @@ from effactor_interpreters.durable.records.events import (
 )
 from effactor_interpreters.durable.records.logged_errors import traceback_of
 from effactor_interpreters.durable.records.past_events import PastEvents
+from effactor_interpreters.durable.records.programs import format_in_call
 from effactor_interpreters.durable.records.seeds import seed_after_again
 from effactor_interpreters.fibers.cleanups import next_moment
 from effactor_interpreters.fibers.coordination import Contents
@@ -206,6 +207,7 @@ class Machine:
 
     Attributes:
         program: The name of the run's program.
+        format: The format in which the journal has begun, and whose rules hold for it.
         context: The program's context variables. Each step gets a copy.
         trace: The run's trace; None without tracing.
         timers: The open timers.
@@ -233,10 +235,11 @@ class Machine:
         With *is_silent*, it emits no logs and no spans. *question* is given only to a throwaway
         copy of another machine, which tests whether the program would catch an exception.
         """
-        if not journal or journal[0].kind != "start":
+        if not journal or journal[0].kind != "start" or not _is_well_formed(journal[0]):
             raise RunStuck(run, DAMAGED)
         self.run: Final = run
         self.program: Final = journal[0].key
+        self.format: Final = format_in_call(journal[0].body)
         # The name under which the run appears in the output of `free_log`.
         self.full_path: Final = f"/{environment.system.name}/{run}"
         self.context: Context = copy_context()

@@ -1,8 +1,11 @@
 """The formats of runs: which releases of effactor can read which run.
 
-Each run stores the oldest format that can read it. A run begins with `FIRST_FORMAT`. We raise its
-format in the same commit as the first event that an earlier release would misread. So a rollback
-holds up only the runs that have used something new.
+A run begins in `START_FORMAT`, and so does each `Again` and each round. The call in the start event
+records that format, which decides the rules of the journal: its keys, the winner of a race of
+signals, and what is refused. Those rules never change while the journal lasts.
+
+The engine also stores the oldest format that can read the run. That is the format of its start,
+until the run writes an event that only a later release understands.
 
 Invariants:
 
@@ -10,7 +13,11 @@ Invariants:
 * A release leaves a run of a later format to other workers. It stores signals and cancellations for
   that run, and changes nothing else. It never reports the run as damaged or stuck.
 
-Rejected: one number for the whole store. A rollback would then stop all runs.
+Rejected:
+
+* One number for the whole store. A rollback would then stop all runs.
+* Recording the format when a call is encoded. A call can wait in the outbox, among the requests or
+  for a round, and a worker of an earlier release may be the one that creates its run.
 """
 
 from __future__ import annotations
@@ -29,9 +36,12 @@ if TYPE_CHECKING:
     from effactor_interpreters.durable.records.events import JournalEvent
 
 FIRST_FORMAT: Final = 6
-"""The format that effactor 0.1 writes. No release has written an earlier format."""
+"""The format of the first release. Its calls record no format."""
 
-FORMAT: Final = 6
+START_FORMAT: Final = 7
+"""The format in which this release begins a run."""
+
+FORMAT: Final = 7
 """The latest format that this release reads."""
 
 _FORMATS_OF_KINDS: Final[dict[str, int]] = {}

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import inspect
 import json
+import re
 from collections.abc import Collection, Iterable
 from functools import partial
 from types import CodeType, FunctionType
@@ -16,6 +17,7 @@ from effactor._internal.quoting import class_of, quoted
 from effactor.programs._program import Block
 from effactor.programs._structure import function_name, is_program, require_program
 from effactor.topics._errors import Undecodable, Unencodable
+from effactor_interpreters.durable.records import formats
 from effactor_interpreters.durable.records.seeds import first_seed, without_secret
 from effactor_interpreters.storage.django_databases import has_django_app, unless_django_app
 from effactor_interpreters.storage.values.vocabulary import MAX_BYTES
@@ -30,6 +32,9 @@ if TYPE_CHECKING:
 
 
 _CLEANUP: Final = "cleanup"
+_CLEANUP_ENDING: Final = f',"{_CLEANUP}"]'
+_RECORDED_FORMAT: Final = re.compile(rf'\}},([0-9]+)(?:,"{_CLEANUP}")?\]\Z')
+_LONGEST_ENDING: Final = 30  # in characters; the format and the mark of a cleanup fit into it
 # How many arguments the text of a call shows. On Temporal the text travels with the arguments, and
 # a child whose start is too large would wait for ever.
 _SHOWN_ARGUMENTS: Final = 50
@@ -54,9 +59,9 @@ class ProgramCall(NamedTuple):
         name: The function's name.
         text: The call, formatted for display.
         digest: A hash that is equal for equal calls, whether arguments are positional or keywords.
-        body: An encoded list of the run's seed, the arguments, and the tracing headers. If a
-            cleanup has started the run, the list ends with "cleanup". A later release may add items
-            after the headers.
+        body: An encoded list of the run's seed, the arguments, and the tracing headers. The
+            run's format follows them, from `with_start_format` on. If a cleanup has started the
+            run, the list ends with "cleanup". A later release may add items after the headers.
     """
 
     name: str
@@ -71,6 +76,13 @@ class ProgramCall(NamedTuple):
         """
         # `body` holds the seed before the arguments, so the first `""` in it is the empty seed.
         return self._replace(body=self.body.replace('""', f'"{seed}"', 1))
+
+    def with_start_format(self) -> ProgramCall:
+        """Return the call as the journal of a new run stores it."""
+        ending = _CLEANUP_ENDING if is_call_of_cleanup(self.body) else "]"
+        return self._replace(
+            body=f"{self.body.removesuffix(ending)},{formats.START_FORMAT}{ending}"
+        )
 
 
 class DecodedCall(NamedTuple):
@@ -87,7 +99,13 @@ def is_call_of_cleanup(body: str) -> bool:
 
     This does not decode the call's arguments.
     """
-    return body.endswith(f',"{_CLEANUP}"]')
+    return body.endswith(_CLEANUP_ENDING)
+
+
+def format_in_call(body: str) -> int:
+    """Return the format whose rules hold for a journal that begins with the encoded call *body*."""
+    match = _RECORDED_FORMAT.search(body[-_LONGEST_ENDING:])
+    return formats.FIRST_FORMAT if match is None else int(match[1])
 
 
 class _ProgramDefinition(NamedTuple):

@@ -16,6 +16,7 @@ from effactor.actors._spawn_join_watch import Join, Lookup
 from effactor.programs._call import Call, is_transaction
 from effactor.programs._effects import Perform
 from effactor.topics._operations import Publish, Subscribers
+from effactor_interpreters.durable.records.formats import START_FORMAT
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -45,6 +46,7 @@ class DurableStep(NamedTuple):
         seed: The seed of the run, from which a child gets its own. It is secret, so it is empty in
             a Temporal activity, which starts no children.
         encoded: On Temporal, *operation* as it is sent to a worker. It is empty after a replay.
+        format: The format of the run, whose rules hold for the step.
     """
 
     position: str
@@ -56,6 +58,7 @@ class DurableStep(NamedTuple):
     rejected_results: int = 0
     seed: str = ""
     encoded: str = ""
+    format: int = START_FORMAT
 
     @override
     def __repr__(self) -> str:

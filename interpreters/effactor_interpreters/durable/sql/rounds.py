@@ -32,10 +32,8 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from effactor._internal.quoting import quoted
 from effactor_interpreters.durable.engine import PendingRound
+from effactor_interpreters.durable.records import formats
 from effactor_interpreters.durable.records.damage import incremented, numbers_in, readable
-from effactor_interpreters.durable.records.formats import (
-    FIRST_FORMAT,
-)
 from effactor_interpreters.durable.records.programs import ProgramCall
 from effactor_interpreters.durable.sql import commands, inbox, journal
 from effactor_interpreters.durable.sql.inbox import DeliveryOutcome
@@ -65,7 +63,7 @@ _BEGIN_FIRST_ROUND: Final = """
 """
 _BEGIN_AFTER_PAUSE: Final = f"""
     UPDATE effactor_runs SET {_ROUND_BEGINS}, {AS_NEW_RUN}, wake = {{AT_MOST_NOW $5}},
-        state = 'running', reason = '', inbox_count = $6, format = {FIRST_FORMAT},
+        state = 'running', reason = '', inbox_count = $6, format = $7,
         generation = generation + 1, first_generation = generation + 1
     WHERE id = $1
 """  # noqa: S608 - of constants
@@ -152,7 +150,8 @@ def deliver(
         next_round = yield from take_seed(run, PreviousRound(), item.seed)
         assert next_round is not None
         call = start.with_seed(next_round.seed)
-        yield from execute(_BEGIN_AFTER_PAUSE, run, call.name, text, call.digest, now, number)
+        columns = (call.name, text, call.digest, now, number, formats.START_FORMAT)
+        yield from execute(_BEGIN_AFTER_PAUSE, run, *columns)
         yield from journal.delete([run])
         yield from journal.write_one_for_each({run: journal.start_event(call, now)})
     return DeliveryOutcome(is_stored=True, number=number, has_begun_round=True)

@@ -387,8 +387,9 @@ class Decider:
                 delays += 1
         events = machine.take_events()
         needed_format = format_of(events)
-        if machine.again is not None:
-            needed_format = max(needed_format, format_of_call(machine.again))
+        again = None if machine.again is None else machine.again.with_start_format()
+        if again is not None:
+            needed_format = max(needed_format, format_of_call(again))
         waits = machine.waits()
         return WorkflowDecision(
             at=now,
@@ -404,7 +405,7 @@ class Decider:
             unread_names=machine.unread_names(),
             progress=None if machine.progress == state.progress else machine.progress,
             ending=machine.ending,
-            again=machine.again,
+            again=again,
             unread=[event.number for event in machine.unread()] if has_ended else [],
             waits_only_for_children=machine.waits_only_for_children,
             children_of_waits=[wait.child for wait in waits],
@@ -562,8 +563,9 @@ class Decider:
         if new.id in state.starting or new.id in orders.children:
             return None
         assert isinstance(step.operation, StartRun)
+        call = new.call.with_start_format()
         return ChildOrder(
-            step.position, new.id, new.call, step.operation.is_awaited, format_of_call(new.call)
+            step.position, new.id, call, step.operation.is_awaited, format_of_call(call)
         )
 
     def _order(self, step: DurableStep, state: WorkflowState) -> StepOrder:

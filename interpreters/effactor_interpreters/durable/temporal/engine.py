@@ -282,6 +282,7 @@ class TemporalEngine:
         return StartedRun(str(text), str(digest), _state_of(description) == "failed")
 
     async def _start_workflow(self, run: str, call: ProgramCall) -> bool:
+        call = call.with_start_format()
         try:
             async with self._connection.client() as client:
                 await client.start_workflow(

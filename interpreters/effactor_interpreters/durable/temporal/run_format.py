@@ -21,6 +21,7 @@ from typing import TYPE_CHECKING, Final
 from effactor.programs._errors import RunStuck
 from effactor_interpreters.durable.records import formats
 from effactor_interpreters.durable.records.events import JournalEvent
+from effactor_interpreters.durable.records.programs import format_in_call
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
@@ -61,7 +62,8 @@ def format_in_label(label: Mapping[str, object]) -> int:
 
 def format_of_call(call: ProgramCall) -> int:
     """Return the format version that is needed to read a new run that starts with *call*."""
-    return formats.format_of([JournalEvent(0, 0.0, "start", call.name, body=call.body)])
+    start = JournalEvent(0, 0.0, "start", call.name, body=call.body)
+    return max(format_in_call(call.body), formats.format_of([start]))
 
 
 def is_too_new(run_format: int) -> bool:

@@ -280,7 +280,16 @@ class StepActivity:
         trace = label.get("trace", {})
         attempt = label.get("attempt", 1)
         rejected_results = label.get("rejected_results", 0)
-        return DurableStep(position, key, decoded, text, trace, attempt, rejected_results)
+        return DurableStep(
+            position,
+            key,
+            decoded,
+            text,
+            trace,
+            attempt,
+            rejected_results,
+            format=format_in_label(label),
+        )
 
 
 def _phase_of(loop_call: LoopCall[Any]) -> StepPhase:
