@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import gc
+import json
 import weakref
 from dataclasses import dataclass
 from decimal import Decimal
@@ -15,7 +16,7 @@ from lease_rows import query
 from lives import DAY, simulated
 from replicas.copies import ADA, SERVER, until_delivered
 
-from effactor import ActorSystem
+from effactor import Actor, ActorSystem
 from effactor.brokers import MemoryBroker
 from effactor.topics import Codec, Topic, topic
 from effactor_interpreters.brokers.memory import MemoryBackend
@@ -126,17 +127,68 @@ async def test_a_message_of_almost_one_mebibyte_is_stored() -> None:
             assert await anext(aiter(messages)) == text
 
 
-@simulated
-async def test_an_entry_that_needs_the_declaration_of_its_topic_waits_for_its_release(
-    caplog: pytest.LogCaptureFixture,
-) -> None:
-    await leave_entry(SERVER, SERVER, room("lobby"), BID)
-    needs = '["topic", "rooms.lobby", "shop:Room", ""]'
+NEWS: Final = topic("news", str)
+
+
+class Reporter(Actor[str]):
+    """Stands for a publisher whose module declares its topic."""
+
+    def on_receive(self, message: str) -> None:
+        pass
+
+
+async def leave_unencoded_entry(published: Topic[Any], *messages: object) -> None:
+    """Leave the first message as commit d51329ad0 has stored it, and the others in today's form."""
+    await leave_entry(SERVER, None, published, *messages)
+    needs = json.dumps(["topic", published.name, f"{__name__}:Reporter", ""])
     await query_store("UPDATE effactor_channels SET needs = $1, expires = 0", needs)
-    async with ActorSystem(store=SERVER, broker=SERVER) as system:
+    first_three = "json_remove(body, '$[3]', '$[3]', '$[3]', '$[3]')"
+    await query_store(f"UPDATE effactor_outbox SET body = {first_three} WHERE n = 0")  # noqa: S608
+
+
+@simulated
+async def test_an_unencoded_entry_is_published_with_the_declaration_beside_its_publisher() -> None:
+    await leave_unencoded_entry(NEWS, "first", "second")
+    async with ActorSystem(broker=SERVER) as watcher, watcher.messages(NEWS) as news:
+        async with ActorSystem(store=SERVER, broker=SERVER) as system:
+            await until_delivered(system)
+        assert [await anext(aiter(news)) for _ in range(2)] == ["first", "second"]
+
+
+async def poll_again(system: ActorSystem) -> None:
+    await system.spawn(Reporter)  # in a simulation, only a new receiver makes the outbox poll
+    await until_delivered(system)
+
+
+@pytest.mark.parametrize("declares", ["subscriber", "publisher"])
+@simulated
+async def test_an_unencoded_entry_waits_for_the_codec_of_its_topic(
+    declares: str, caplog: pytest.LogCaptureFixture
+) -> None:
+    lobby = room("lobby")
+    await leave_unencoded_entry(lobby, BID)
+    async with (
+        ActorSystem(broker=SERVER) as watcher,
+        watcher.messages(lobby) as bids,
+        ActorSystem(store=SERVER, broker=SERVER) as system,
+    ):
         await asyncio.sleep(60)
-        assert await query(system, "SELECT state FROM effactor_outbox") == [("waiting",)]
-    assert "with the release of effactor that has stored them" in caplog.text
+        assert "subscribe to the topic rooms.lobby" in caplog.text
+        if declares == "subscriber":
+            async with system.messages(lobby):
+                await poll_again(system)
+        else:
+            await system.ask(ADA, lambda _diary: system.publish(lobby, Bid(Decimal(6))))
+            await poll_again(system)
+        assert await anext(aiter(bids)) == BID
+
+
+@simulated
+async def test_without_a_broker_an_unencoded_entry_needs_no_declaration() -> None:
+    await leave_unencoded_entry(room("lobby"), BID)
+    async with ActorSystem(store=SERVER) as system:
+        await until_delivered(system)
+        assert not system.dead_letters
 
 
 def test_topics_of_one_type_share_their_codec() -> None:

@@ -50,13 +50,18 @@ class Need(NamedTuple):
     @property
     def subject(self) -> str:
         """The receiver, as a report names it."""
-        return "a topic" if self.kind == "topic" else self.name
+        return "a topic" if self.kind == "topic" and not self.names_topic else self.name
+
+    @property
+    def names_topic(self) -> bool:
+        """Whether `name` is a topic: see runtime/outbox/unencoded_broadcasts.py."""
+        return self.kind == "topic" and bool(self.class_name)
 
     def way_out(self) -> str:
         """Return advice that tells the user how to provide the missing actor, broker or program."""
         other_release = "start a process with the release of effactor that has stored them"
-        if self.kind == "topic" and self.class_name:
-            return other_release  # `name` is a topic, whose codec the entries still need
+        if self.names_topic:
+            return f"subscribe to the topic {self.name} in a process with this store"
         cls = re.split("[.:]", self.class_name)[-1] or "TheClass"
         where = " in its parent's on_started" if self.name.startswith(ROOT) else ""
         return {

@@ -33,6 +33,7 @@ from effactor.topics._errors import Undecodable
 from effactor.topics._topic import Topic
 from effactor_interpreters.runtime.actors.finding import no_actor_error, receiver
 from effactor_interpreters.runtime.actors.virtual_actors import activations_of
+from effactor_interpreters.runtime.outbox.unencoded_broadcasts import Declarations, UnencodedPublish
 from effactor_interpreters.runtime.persistence.encoding import encoding_of
 from effactor_interpreters.runtime.persistence.persistent_classes import is_stable
 from effactor_interpreters.runtime.state.dead_letters import LATE
@@ -180,6 +181,7 @@ class Receivers:
         self.starters: list[RunStarter] = []
         self.waiting_tasks: dict[tuple[str, str | None], asyncio.Task[None] | None] = {}
         self._system = system
+        self._declarations = Declarations(system)
         # For each program name, the encoder for requests to start a run of that program.
         self._encoders: dict[str, StartEncoder] = {}
         # The most recently added encoder. We pass it any program that no encoder knows, so that it
@@ -265,6 +267,7 @@ class Receivers:
         self, topic: Topic[Any], message: object, key: Key | None, skipped: list[str]
     ) -> NewEntry:
         """Encode a message for the subscribers that are not *skipped*, or raise `Unencodable`."""
+        self._declarations.on_publish(topic)
         broker = topics_of(self._system).broker
         if message is not None:  # a broker must see that None deletes its key
             message = broker.encode(topic, message)
@@ -320,6 +323,8 @@ class Receivers:
                 return True
             case "virtual":
                 return self._try_register_class(need)
+            case "topic" if need.names_topic:
+                return self._declarations.find(need.name, self._class_of(need)) is not None
             case "topic":
                 return need.name == self._system.parts.get(Topics).messaging_system
             case "program":
@@ -378,7 +383,7 @@ class Receivers:
             assert starter is not None  # the caller has just checked `meets(need)`
             await starter.start(*self._decode(_StoredStart, body))
         elif need.kind == "topic":
-            await self._publish(self._decode(_StoredPublish, body))
+            await self._publish(need, body)
         else:
             tell = self._decode(_StoredTell, body)
             await self._tell(need, tell, None if tell.expires is None else tell.expires - now)
@@ -417,10 +422,26 @@ class Receivers:
         except ValueError:
             raise DamagedEntry("body") from None
 
-    async def _publish(self, stored: _StoredPublish) -> None:
-        broker = topics_of(self._system).broker
+    def _decode_publish(self, need: Need, body: str) -> _StoredPublish | UnencodedPublish:
+        try:
+            return self._decode(_StoredPublish, body)
+        except DamagedEntry:
+            if not need.names_topic:
+                raise
+        # A channel keeps the need of its first entry, so only the body tells the two forms apart.
+        return self._decode(UnencodedPublish, body)
+
+    async def _publish(self, need: Need, body: str) -> None:
+        subscriptions = topics_of(self._system)
+        stored = self._decode_publish(need, body)
+        if isinstance(stored, _StoredPublish):
+            topic = stored.topic()
+        else:
+            declared = self._declarations.find(need.name, self._class_of(need))
+            assert declared is not None  # the caller has just checked `meets(need)`
+            topic = subscriptions.with_system_codec(declared)
         sender = StoredPublisher(tuple(stored.skipped))
-        confirmation = broker.publish(stored.topic(), stored.message, stored.key, sender)
+        confirmation = subscriptions.broker.publish(topic, stored.message, stored.key, sender)
         if confirmation is not None:
             await confirmation
 
@@ -470,8 +491,8 @@ class Receivers:
             if need.kind == "program":
                 message = self._decode(_StoredStart, body).run
             elif need.kind == "topic":
-                stored = self._decode(_StoredPublish, body)
-                target = stored.name
+                stored = self._decode_publish(need, body)
+                target = stored.name if isinstance(stored, _StoredPublish) else need.name
                 message = stored.message
             else:
                 told = self._decode(_StoredTell, body)
