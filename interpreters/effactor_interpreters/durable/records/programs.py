@@ -20,6 +20,7 @@ from effactor.topics._errors import Undecodable, Unencodable
 from effactor_interpreters.durable.records import formats
 from effactor_interpreters.durable.records.seeds import first_seed, without_secret
 from effactor_interpreters.storage.django_databases import has_django_app, unless_django_app
+from effactor_interpreters.storage.values.digests import hashed, is_same_digest
 from effactor_interpreters.storage.values.vocabulary import MAX_BYTES
 
 if TYPE_CHECKING:
@@ -69,6 +70,15 @@ class ProgramCall(NamedTuple):
     digest: str
     body: str
 
+    @property
+    def is_comparable(self) -> bool:
+        """Whether an equal call has the same digest. It has not if a codec encrypts an argument."""
+        return self.digest != _digest_of_body(self.body)
+
+    def has_digest(self, digest: str) -> bool:
+        """Return whether *digest* is that of the same workflow with the same arguments."""
+        return is_same_digest(str(digest), self.digest)
+
     def with_seed(self, seed: str) -> ProgramCall:
         """Return a copy with *seed* filled in. The call must have been encoded with an empty seed.
 
@@ -83,6 +93,10 @@ class ProgramCall(NamedTuple):
         return self._replace(
             body=f"{self.body.removesuffix(ending)},{formats.START_FORMAT}{ending}"
         )
+
+
+def _digest_of_body(body: str) -> str:
+    return hashed(ascii(body))
 
 
 class DecodedCall(NamedTuple):
@@ -196,12 +210,12 @@ class Programs:
             if not self._is_default(value, signature.parameters[parameter])
         }
         try:
-            digest = self.values.digest([name, not_default])
+            digest = self.values.digest([name, not_default], with_owners=True)
         except Unencodable:
             # We cannot compute a stable hash of the arguments, so hash the encoded call instead.
             # The run can still start, but a later start with the same id will count as a different
             # call.
-            digest = self.values.digest(body)
+            digest = _digest_of_body(body)
         return ProgramCall(name, text, digest, body)
 
     def _is_default(self, value: object, parameter: inspect.Parameter) -> bool:

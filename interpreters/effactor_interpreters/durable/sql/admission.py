@@ -212,7 +212,7 @@ def _create_new_runs(requests: dict[int, _Start | _Signal]) -> Transaction[list[
 
 def _start(request: _Start) -> Transaction[None]:
     creation = yield from commands.create(request.run, request.call, request.at)
-    if creation.run.digest != request.call.digest:
+    if not request.call.has_digest(creation.run.digest):
         raise _Refused("the id was started with a different call in the meantime")
 
 

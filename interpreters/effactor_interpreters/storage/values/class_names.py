@@ -32,7 +32,7 @@ from effactor._internal.module_names import (
 )
 from effactor._internal.quoting import class_of, quoted
 from effactor.actors._actor import Actor
-from effactor.actors._methods import message_classes
+from effactor.actors._methods import is_method_message, message_classes
 from effactor_interpreters.storage.django_databases import has_django_app
 from effactor_interpreters.storage.values.refusal import MissingClass
 
@@ -49,21 +49,31 @@ class ClassNames:
         example = 'a mapping such as {"shop.old.Order": Order}'
         check_type("ActorSystem", "renames", renames, Mapping | None, example)
         self.renames: dict[str, type[Any]] = {}
-        self._original_names: dict[type[Any], str] = {}
+        self._original_names: dict[type[Any], list[str]] = {}  # the parts of each dotted name
         for former, cls in (renames or {}).items():
             is_class = issubclass(class_of(cls), type)
             if not is_class or not _FORMER_NAME.fullmatch(str(former)):
                 raise TypeError(f"ActorSystem: renames must be {example}, got {quoted(renames)}")
             dotted = former.replace(":", ".")
             self.renames[dotted] = cls
-            self._original_names.setdefault(cls, dotted.rpartition(".")[2])
+            self._original_names.setdefault(cls, dotted.split("."))
         self._classes_by_name: dict[str, type[Any]] = {}
         self._names: WeakKeyDictionary[type[Any], str | None] = WeakKeyDictionary()
 
     def short_name(self, cls: Any) -> str:
         """Return the class name to use in hashes: its name before any rename, without a module."""
         cls = origin_of(cls)
-        return self._original_names.get(cls) or str(cls.__name__)
+        original = self._original_names.get(cls)
+        return str(cls.__name__) if original is None else original[-1]
+
+    def name_with_owner(self, cls: Any) -> str:
+        """Like `short_name`, but name an `@actormethod` after its actor too, as in `Cart.clear`."""
+        if not is_method_message(cls):
+            return self.short_name(cls)
+        original = self._original_names.get(cls)
+        if original is not None:
+            return ".".join(original[-2:])
+        return f"{self.short_name(cls.__effactor_owner__)}.{cls.__name__}"
 
     def stored_name(self, cls: Any) -> str | None:
         """Return a name that `find` resolves to *cls*, or None if there is no such name."""

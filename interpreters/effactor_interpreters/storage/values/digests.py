@@ -9,6 +9,10 @@ a stored value with the old default. And a value that explicitly keeps the old d
 longer match. So a strict digest that omits fields has two more parts, which `is_same_digest`
 compares: a digest that includes these fields, and a digest of their names.
 
+The string names an `@actormethod` without its actor's class, as format 6 has stored it. So where a
+digest is compared, a value with such messages gets one more part after a plus sign: the hash of a
+string that names those classes. A digest without that part matches by the rest.
+
 A value of a registered type is represented by its encoding. We encode it twice, and if the results
 differ, as with encryption, the string contains only its class.
 
@@ -31,6 +35,7 @@ from effactor._internal.exception_parts import take_apart
 from effactor._internal.fields import fields
 from effactor._internal.quoting import class_of
 from effactor._internal.subclasses import as_builtin_value
+from effactor.actors._methods import is_method_message
 from effactor.topics._topic import Topic
 from effactor_interpreters.storage.values import models
 from effactor_interpreters.storage.values.class_names import declared_name
@@ -61,9 +66,13 @@ class Digester:
         defaulted: The fields omitted because they have their default value, such as "Order.note".
         varying: The names of the types and fields whose encoding differs between calls.
         unloaded: The stored names of the classes that the string needs, and that are not loaded.
+        has_methods: Whether the value contains the message of an `@actormethod`.
     """
 
-    def __init__(self, vocabulary: Vocabulary, *, keeps_defaults: bool = False) -> None:
+    def __init__(
+        self, vocabulary: Vocabulary, *, keeps_defaults: bool = False, names_owners: bool = False
+    ) -> None:
+        self.has_methods = False
         self.uncovered: list[str] = []
         self.defaulted: set[str] = set()
         self.varying: list[str] = []
@@ -71,7 +80,8 @@ class Digester:
         self._keeps_defaults = keeps_defaults
         self._vocabulary = vocabulary
         self._shared_names = vocabulary.shared.names_by_id
-        self._name = vocabulary.classes.short_name
+        classes = vocabulary.classes
+        self._name = classes.name_with_owner if names_owners else classes.short_name
         self._enclosing: set[int] = set()  # ids of the containers we are inside, to detect cycles
 
     def text(self, value: Any) -> str:
@@ -168,6 +178,7 @@ class Digester:
             f"{name}={self._field(value, name, content)}" for name, content in field_values
         }
         class_name = self._name(cls)
+        self.has_methods = self.has_methods or is_method_message(cls)
         if not self._keeps_defaults:
             for default in self._defaults_among(field_texts, cls):
                 field_texts.remove(default)
@@ -219,6 +230,7 @@ class Digester:
         """Return the canonical string for a class, function or method, based on its name."""
         cls = class_of(value)
         if issubclass(cls, type):
+            self.has_methods = self.has_methods or is_method_message(value)
             return self._name(value)
         if cls is GenericAlias:
             return f"{self.text(value.__origin__)}[{self.text(value.__args__)}]"
@@ -277,12 +289,16 @@ class StrictDigest(NamedTuple):
 
 
 def is_same_digest(stored: str, current: str) -> bool:
-    """Return whether two results of `strict_digest` describe the same value.
+    """Return whether two results of `digest` or `strict_digest` describe the same value.
 
     The digests can differ for the same value if its class has changed, such as a field's default.
     """
     if stored == current:
         return True
+    stored, _, old_owners = stored.partition("+")
+    current, _, new_owners = current.partition("+")
+    if stored == current:
+        return not (old_owners and new_owners)
     old = StrictDigest.parse(stored)
     new = StrictDigest.parse(current)
     # If the hashes over all fields match, the values are equal. The digests differ only because a
