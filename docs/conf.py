@@ -267,28 +267,6 @@ def leave_out_rules(
         del lines[min(starts, default=len(lines)) :]
 
 
-_levels = tomllib.loads(
-    Path(__file__).with_name("reference").joinpath("levels.toml").read_text("utf-8")
-)
-
-
-def mark_provisional(
-    _app: Sphinx, what: str, name: str, _value: object, _options: object, lines: list[str]
-) -> None:
-    """Begin the description of a module, class or function with what is provisional in it."""
-    link = "`Provisional <../SECURITY.html#compatibility>`__"
-    if name in _levels["provisional_modules"] or name in _levels["provisional_names"]:
-        mark = f"{link}: this {what} may change in a minor release."
-    elif name in _levels["stable_names"]:
-        mark = f"This {what} is stable, although its module is provisional."
-    elif name in _levels["provisional_members"]:
-        members = ", ".join(f"``{member}``" for member in _levels["provisional_members"][name])
-        mark = f"{link} in this {what}: {members}."
-    else:
-        return
-    lines[:0] = [".. note::", "", f"   {mark}", ""]
-
-
 # The modules before a name, as in `effactor.actors._ref.ActorRef`.
 _modules_of_a_name = re.compile(r"~?\b(effactor\w*|collections|concurrent|typing)(\.[a-z_]\w*)*\.")
 
@@ -371,7 +349,6 @@ def setup(app: Sphinx) -> None:
     app.connect("missing-reference", link_to_public_name)
     app.connect("autodoc-process-docstring", leave_out_rules)
     app.connect("autodoc-process-docstring", shorten_types_of_attributes, priority=600)
-    app.connect("autodoc-process-docstring", mark_provisional, priority=700)
     app.connect("autodoc-process-signature", shorten_signatures)
     app.add_directive_to_domain("py", "function", FunctionWithParamSpec, override=True)
     app.add_directive("mermaid", Mermaid)

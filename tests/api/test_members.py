@@ -6,12 +6,12 @@ import re
 from collections.abc import Iterator
 
 import griffe
-from releases.stable_api import LEVELS, REFERENCE, ROOT, definition, exports, members, page_of
+from releases.public_api import MODULES, REFERENCE, ROOT, definition, exports, members, page_of
 
 
 def public_classes() -> Iterator[griffe.Class]:
     """Yield the classes that users import, and those whose objects they get as results."""
-    for module in (*LEVELS.stable_modules, *LEVELS.provisional_modules):
+    for module in MODULES:
         if module.startswith("effactor.compat."):
             continue  # other libraries have chosen and described these members
         paths = [f"{module}.{name}" for name in exports(module)]

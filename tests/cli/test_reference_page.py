@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import inspect
 import re
-import tomllib
 from pathlib import Path
 
 import click
@@ -15,7 +14,6 @@ import click
 from effactor.cli._main import cli
 
 PAGE = Path(__file__).parents[2] / "docs" / "reference" / "command-line.md"
-LEVELS = tomllib.loads(PAGE.with_name("levels.toml").read_text(encoding="utf-8"))
 
 HEAD = """\
 # Command line
@@ -35,21 +33,12 @@ def page() -> str:
     commands = _inner_contexts(context)
     groups = [each for each in commands if isinstance(each.command, click.Group)]
     others = [each for each in commands if each not in groups]
-    parts = [HEAD, _provisional_parts(), *_paragraphs(cli)[1:], _table(others)]
+    parts = [HEAD, *_paragraphs(cli)[1:], _table(others)]
     for group in groups:
         parts.append(f"## {group.command_path}\n")
         parts += _paragraphs(group.command)
         parts.append(_table(_leaves(group)))
     return "\n".join(parts)
-
-
-def _provisional_parts() -> str:
-    names = [f"effactor {name}" for name in LEVELS["provisional_commands"]]
-    names += LEVELS["provisional_command_options"]
-    listed = ", ".join(f"`{name}`" for name in names)
-    return (
-        f"These commands and options are [provisional](../SECURITY.md#compatibility):\n{listed}.\n"
-    )
 
 
 def _inner_contexts(context: click.Context) -> list[click.Context]:

@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from browsers import axe_violations, chromium
 from failure_kinds import KINDS, failure_of
-from releases.stable_api import LEVELS, page_of
+from releases.public_api import MODULES, page_of
 
 from effactor import Actor, free_ask
 from effactor.interpreters import Simulation, simulate
@@ -258,31 +258,7 @@ def test_the_search_understands_everyday_words(page: Page, site: str) -> None:
     assert len(wrong) < 0.15 * len(answers), wrong
 
 
-@pytest.mark.usefixtures("site")
-def test_the_reference_marks_what_is_provisional() -> None:
-    def built(module: str) -> str:
-        return (ROOT / f"docs/_build/html/reference/{page_of(module).stem}.html").read_text("utf-8")
-
-    def description(path: str) -> str:
-        """Return the text from a name's signature to the end of its first paragraphs."""
-        after = built(path.rpartition(".")[0]).partition(f'id="{path}"')[2]
-        first_paragraphs = after.partition("<dd>")[2].split("</p>")[:3]  # bases, "Note", mark
-        return re.sub(r"<[^>]*>", "", "".join(first_paragraphs))
-
-    for module in (*LEVELS.stable_modules, *LEVELS.provisional_modules):
-        is_marked = "Provisional</a>: this module" in built(module)
-        assert is_marked == (module in LEVELS.provisional_modules), module
-    for path in LEVELS.provisional_names:
-        assert "Provisional: this" in description(path), path
-    for path in LEVELS.stable_names:
-        assert "is stable" in description(path), path
-    for path, members in LEVELS.provisional_members.items():
-        assert f": {', '.join(members)}." in description(path), path
-
-
-API_PAGES = [
-    page_of(module).stem for module in (*LEVELS.stable_modules, *LEVELS.provisional_modules)
-]
+API_PAGES = [page_of(module).stem for module in MODULES]
 WORDS_OF_A_LONG_PAGE = 2000
 # The signatures that are cut off, or have a long list of parameters that is not split into lines.
 UNWRAPPED = """(all) => all

@@ -1,8 +1,7 @@
-"""List the stable names and signatures. Run this file to rewrite tests/api/stable_api.txt.
+"""List the public names and signatures. Run this file to rewrite tests/api/public_api.txt.
 
-docs/reference/levels.toml says what is provisional, and so is left out. griffe reads the source
-without importing it, so the list does not depend on the version of Python or of an extra. It finds
-a lazily loaded name by its import under `TYPE_CHECKING`.
+griffe reads the source without importing it, so the list does not depend on the version of Python
+or of an extra. It finds a lazily loaded name by its import under `TYPE_CHECKING`.
 
 Rejected: `griffe check`, which compares with a git tag. It does not report a new name or a changed
 annotation, and leaves no list that a reviewer can read. Also rejected: `inspect.signature`, whose
@@ -12,11 +11,10 @@ text differs between versions of Python.
 from __future__ import annotations
 
 import re
-import tomllib
 from collections.abc import Iterator
 from functools import cache
 from pathlib import Path
-from typing import Final, NamedTuple
+from typing import Final
 from unittest.mock import Mock
 
 import click
@@ -27,8 +25,8 @@ from effactor_interpreters.testing import options, plugin, server_options
 
 ROOT: Final = Path(__file__).parents[3]
 REFERENCE: Final = ROOT / "docs/reference"
-LIST: Final = ROOT / "tests/api/stable_api.txt"
-COMMAND: Final = "python tests/support/releases/stable_api.py"
+LIST: Final = ROOT / "tests/api/public_api.txt"
+COMMAND: Final = "python tests/support/releases/public_api.py"
 
 # Special names that say how a class is built, not how it is used.
 _IMPLEMENTATION = re.compile(
@@ -36,20 +34,10 @@ _IMPLEMENTATION = re.compile(
 )
 
 
-class Levels(NamedTuple):
-    """The content of levels.toml."""
-
-    stable_modules: list[str]
-    provisional_modules: list[str]
-    provisional_commands: list[str]
-    provisional_pytest_options: list[str]
-    provisional_command_options: list[str]
-    stable_names: list[str]
-    provisional_names: list[str]
-    provisional_members: dict[str, list[str]]
-
-
-LEVELS: Final = Levels(**tomllib.loads((REFERENCE / "levels.toml").read_text("utf-8")))
+MODULES: Final = sorted(
+    re.findall(r"\| \[`(effactor\.[\w.]+)`\]\(", (REFERENCE / "index.md").read_text("utf-8"))
+)
+"""The public modules, as the reference lists them."""
 
 
 @cache
@@ -74,39 +62,20 @@ def page_of(module: str) -> Path:
     return REFERENCE / f"{re.sub('[._]', '-', module.removeprefix('effactor.'))}.md"
 
 
-def stable_paths() -> list[str]:
-    """Return the dotted names of all stable classes, functions and aliases."""
+def public_paths() -> list[str]:
+    """Return the dotted names of all public classes, functions and aliases."""
     paths: list[str] = []
-    for module in LEVELS.stable_modules:
+    for module in MODULES:
         paths += [f"{module}.{name}" for name in exports(module)]
         # The page also describes classes that users get as results, but do not import.
-        paths += re.findall(r"autoclass:: ([\w.]+)", page_of(module).read_text("utf-8"))
-    paths += LEVELS.stable_names
-    return [path for path in dict.fromkeys(paths) if path not in LEVELS.provisional_names]
+        paths += re.findall(r"autoclass:: (effactor[\w.]+)", page_of(module).read_text("utf-8"))
+    paths.append("effactor.VirtualActorRegistry")  # it has no other module
+    return list(dict.fromkeys(paths))
 
 
 @cache
-def _stable_definitions() -> set[str]:
-    return {definition(path).path for path in stable_paths()}
-
-
-@cache
-def _provisional_definitions() -> set[str]:
-    modules = LEVELS.provisional_modules
-    paths = [f"{module}.{name}" for module in modules for name in exports(module)]
-    return {definition(path).path for path in paths} - _stable_definitions()
-
-
-def _is_provisional(overload: griffe.Function, provisional: list[str]) -> bool:
-    """Return whether an overload has a provisional parameter or type, such as an agent's task."""
-    for parameter in overload.parameters:
-        if parameter.required and f"{parameter.name}=" in provisional:
-            return True
-        if isinstance(parameter.annotation, griffe.Expr):
-            names = filter(_is_ours, parameter.annotation.iterate(flat=True))
-            if any(name.canonical_path in _provisional_definitions() for name in names):
-                return True
-    return False
+def _public_definitions() -> set[str]:
+    return {definition(path).path for path in public_paths()}
 
 
 def _is_ours(expression: object) -> bool:
@@ -128,12 +97,12 @@ def _is_private_option(parameter: griffe.Parameter) -> bool:
     return parameter.kind is griffe.ParameterKind.keyword_only and parameter.name.startswith("_")
 
 
-def _parameters(function: griffe.Function, provisional: list[str]) -> Iterator[str]:
+def _parameters(function: griffe.Function) -> Iterator[str]:
     kinds = griffe.ParameterKind
     stars = {kinds.var_positional: "*", kinds.var_keyword: "**"}
     previous = None
     for parameter in function.parameters:
-        if f"{parameter.name}=" in provisional or _is_private_option(parameter):
+        if _is_private_option(parameter):
             continue
         kind = parameter.kind
         if previous is kinds.positional_only and kind is not previous:
@@ -151,12 +120,12 @@ def _parameters(function: griffe.Function, provisional: list[str]) -> Iterator[s
         yield "/"
 
 
-def _signature(path: str, function: griffe.Function, provisional: list[str]) -> Iterator[str]:
+def _signature(path: str, function: griffe.Function) -> Iterator[str]:
     labels = sorted(function.labels & {"abstractmethod", "async", "classmethod", "staticmethod"})
     decorators = [str(decorator.value) for decorator in function.decorators]
     labels += [name for name in decorators if name.endswith("contextmanager")]
     start = " ".join([*labels, "def", path])
-    parameters = list(_parameters(function, provisional))
+    parameters = list(_parameters(function))
     line = f"{start}({', '.join(parameters)}) -> {function.returns}"
     if len(line) <= 140:
         yield line
@@ -211,7 +180,7 @@ def _needs_a_private_class(constructor: griffe.Function) -> bool:
     """Return whether only effactor can call a constructor, such as that of `Simulation`."""
     annotations = [each.annotation for each in constructor.parameters if each.required]
     needed = [definition(each.canonical_path) for each in annotations if _is_ours(each)]
-    return any(each.is_class and each.path not in _stable_definitions() for each in needed)
+    return any(each.is_class and each.path not in _public_definitions() for each in needed)
 
 
 def _is_set_in_init(attribute: griffe.Attribute) -> bool:
@@ -239,48 +208,41 @@ def _keyword_only_fields(owner: griffe.Class) -> list[str]:
     return [each.name for each in derived.parameters if each.kind is keyword_only]
 
 
-def _class(path: str, owner: griffe.Class, provisional: list[str]) -> Iterator[str]:
+def _class(path: str, owner: griffe.Class) -> Iterator[str]:
     for decorator in owner.decorators:
         yield f"@{decorator.value}"
     yield f"class {path}({', '.join(str(base) for base in owner.bases)})"
-    # What a stable base has, also from its own bases, is listed there.
-    bases = [base for base in owner.mro() if base.path in _stable_definitions()]
+    # What a public base has, also from its own bases, is listed there.
+    bases = [base for base in owner.mro() if base.path in _public_definitions()]
     listed_elsewhere = {each.path for base in bases for each in (base, *base.mro())}
-    stable = [
+    public = [
         member
-        for name, member in members(owner).items()
-        if name not in provisional
-        and member.parent.path not in listed_elsewhere
-        and _is_public(owner, member)
+        for member in members(owner).values()
+        if member.parent.path not in listed_elsewhere and _is_public(owner, member)
     ]
     # Fields keep their order, because that is the order of the constructor's parameters.
-    fields = [each for each in stable if each.is_attribute and "property" not in each.labels]
-    others = sorted((each for each in stable if each not in fields), key=lambda each: each.name)
-    if keywords := [name for name in _keyword_only_fields(owner) if name not in provisional]:
+    fields = [each for each in public if each.is_attribute and "property" not in each.labels]
+    others = sorted((each for each in public if each not in fields), key=lambda each: each.name)
+    if keywords := _keyword_only_fields(owner):
         yield f"    keyword-only fields: {', '.join(keywords)}"
     for member in (*fields, *others):
-        hidden = provisional if member.name == "__init__" else []
-        yield from (f"    {line}" for line in _describe(f"{path}.{member.name}", member, hidden))
+        yield from (f"    {line}" for line in _describe(f"{path}.{member.name}", member))
 
 
-def _describe(path: str, found: griffe.Object, provisional: list[str]) -> Iterator[str]:
+def _describe(path: str, found: griffe.Object) -> Iterator[str]:
     if isinstance(found, griffe.Class):
-        yield from _class(path, found, provisional)
+        yield from _class(path, found)
     elif isinstance(found, griffe.Function):
-        overloads = [
-            each for each in found.overloads or () if not _is_provisional(each, provisional)
-        ]
-        for function in overloads or [found]:
-            yield from _signature(path, function, provisional)
+        for function in found.overloads or [found]:
+            yield from _signature(path, function)
     else:
         yield _attribute(path, found)
 
 
 def _names() -> Iterator[str]:
-    for path in stable_paths():
+    for path in public_paths():
         yield from ("", f"# {path}")
-        provisional = LEVELS.provisional_members.get(path, [])
-        yield from _describe(path.rpartition(".")[2], definition(path), provisional)
+        yield from _describe(path.rpartition(".")[2], definition(path))
 
 
 def _plugin() -> Iterator[str]:
@@ -290,13 +252,9 @@ def _plugin() -> Iterator[str]:
     options.add_races_option(parser, ["--races"])
     server_options.add_server_options(parser)
     for call in parser.getgroup().addoption.call_args_list:
-        if call.args[0] in LEVELS.provisional_pytest_options:
-            continue
         shown = [key for key in ("action", "nargs", "default") if key in call.kwargs]
         yield " ".join(["option", *call.args, *(f"{key}={call.kwargs[key]}" for key in shown)])
     for call in parser.addini.call_args_list:
-        if call.args[0] in LEVELS.provisional_pytest_options:
-            continue
         yield f"setting {call.args[0]}: {call.kwargs.get('type', 'string')}"
     config = Mock()
     plugin.pytest_configure(config)
@@ -312,8 +270,6 @@ def _plugin() -> Iterator[str]:
 def _command(path: str, command: click.Command) -> Iterator[str]:
     yield path
     for parameter in command.params:
-        if f"{path} {parameter.opts[0]}" in LEVELS.provisional_command_options:
-            continue
         facts = parameter.to_info_dict()
         words = [*parameter.opts, *parameter.secondary_opts]
         words += [key for key in ("required", "multiple", "is_flag") if facts.get(key)]
@@ -327,14 +283,13 @@ def _command(path: str, command: click.Command) -> Iterator[str]:
         yield f"    {' '.join(words)}"
     if isinstance(command, click.Group):
         for name in sorted(command.commands):
-            if command is not cli or name not in LEVELS.provisional_commands:
-                _, subcommand, _ = command.resolve_command(click.Context(command), [name])
-                yield from _command(f"{path} {name}", subcommand)
+            _, subcommand, _ = command.resolve_command(click.Context(command), [name])
+            yield from _command(f"{path} {name}", subcommand)
 
 
-def stable_api() -> str:
-    """Return the text that stable_api.txt must have for the present code."""
-    lines = [f"# The stable names and signatures. To rewrite this file, run: {COMMAND}"]
+def public_api() -> str:
+    """Return the text that public_api.txt must have for the present code."""
+    lines = [f"# The public names and signatures. To rewrite this file, run: {COMMAND}"]
     lines += ["", "## effactor", *exports("effactor")]
     lines += ["", "## The modules", *_names()]
     lines += ["", "## The pytest plugin", *_plugin()]
@@ -343,4 +298,4 @@ def stable_api() -> str:
 
 
 if __name__ == "__main__":
-    LIST.write_text(stable_api(), "utf-8")
+    LIST.write_text(public_api(), "utf-8")
