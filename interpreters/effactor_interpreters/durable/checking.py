@@ -18,6 +18,7 @@ from effactor_interpreters.durable.records.formats import (
     RunTooNew,
     needs_later_release,
 )
+from effactor_interpreters.durable.shortened_timeouts import shortened_timeout
 
 if TYPE_CHECKING:
     from effactor_interpreters.durable.engine import Engine, PendingRound, RunSnapshot
@@ -28,7 +29,8 @@ if TYPE_CHECKING:
 class CheckedRuns(dict[str, RunStuck]):
     """The error of each run that the code does not fit, by run id.
 
-    A do-block that every run would refuse has an entry too, whose key is its file and line.
+    That includes a run that is past a timeout which the code has shortened or added.
+    A do-block that every new run would refuse has an entry too, whose key is its file and line.
 
     Attributes:
         raised: A separate dict with the errors of the runs that stay stuck at an exception. They
@@ -51,10 +53,21 @@ class _UncheckedRun(RunStuck):
         return f"the run {quoted(self.id)} cannot be checked: {self.reason}"
 
 
+class _OverdueRun(RunStuck):
+    """Reports a run that fits the code, but is past a timeout which that code has shortened.
+
+    Although this is a `RunStuck`, the run would not be stuck.
+    """
+
+    @override
+    def __str__(self) -> str:
+        return f"the run {quoted(self.id)} would time out at once: {self.reason}"
+
+
 async def check_runs(
     engine: Engine, environment: Environment, *, checks_steps: bool
 ) -> CheckedRuns:
-    """Return the error of each unfinished run that would be stuck, by run id.
+    """Return the error of each unfinished run that would be stuck or time out, by run id.
 
     Args:
         engine: Stores the runs.
@@ -100,7 +113,7 @@ def _check_round(pending: PendingRound, environment: Environment) -> None:
 async def _check_run(
     run: str, snapshot: RunSnapshot, environment: Environment, *, checks_steps: bool
 ) -> None:
-    """Raise `RunStuck` if the current code could not continue the run.
+    """Raise `RunStuck` if the current code could not continue the run, or would time it out.
 
     We replay the journal and decode the unread signals. With *checks_steps*, we also check that
     each unfinished step could be performed.
@@ -109,10 +122,19 @@ async def _check_run(
     try:
         await replay_cooperatively(machine.replay(), asyncio.Lock())
         unread_signals = [event.body for event in machine.unread_signals()]
-        for body in [*unread_signals, *snapshot.signals]:
+        for body in [*unread_signals, *(signal.body for signal in snapshot.signals)]:
             environment.programs.values.loads(body)
         if checks_steps:
             check_open_steps(machine, environment.performer)
+        now = environment.system.world.now().timestamp()
+        timer = shortened_timeout(machine, snapshot, now)
+        if timer is not None:
+            kind = "timeout" if timer.is_timeout else "sleep"
+            raise _OverdueRun(
+                run,
+                f"this code gives it a {kind} of {timer.seconds:g} s, and it has waited longer; "
+                "to let it keep its deadline, put the change behind free_patched",
+            )
     except Undecodable as error:
         raise RunStuck(run, f"it has a signal that it has not received yet: {error}") from None
     finally:

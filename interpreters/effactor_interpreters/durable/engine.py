@@ -175,16 +175,38 @@ class StartedRun(NamedTuple):
     has_failed: bool = False
 
 
+class PendingSignal(NamedTuple):
+    """A signal that has not reached its run's journal yet. It was stored at the time *at*."""
+
+    name: str
+    body: str
+    at: float
+
+
+class StoredTimers(NamedTuple):
+    """When a run's timers are due, according to the code that has last continued the run.
+
+    Attributes:
+        due_times: In seconds since 1970, the earliest first.
+        is_complete: If False, the run may have further timers, which are due no earlier.
+    """
+
+    due_times: Sequence[float]
+    is_complete: bool
+
+
 class RunSnapshot(NamedTuple):
     """The stored data of an unfinished run, which `Durable.check` replays.
 
     Attributes:
         journal: The run's events.
-        signals: The encoded values of signals that have not reached the journal yet.
+        timers: None if the run is stuck, because its timeouts restart when it continues.
+        signals: The signals that have not reached the journal yet, the oldest first.
     """
 
     journal: Sequence[JournalEvent]
-    signals: Sequence[str] = ()
+    timers: StoredTimers | None
+    signals: Sequence[PendingSignal] = ()
 
 
 class PendingRound(NamedTuple):

@@ -54,6 +54,7 @@ from effactor_interpreters.durable.records.events import (
     CRON,
     CRON_CHANGED,
     EXIT_SIGNAL,
+    LISTED_WAITS,
     JournalEntry,
     JournalEvent,
     RunWait,
@@ -104,7 +105,6 @@ _SENT_TO_WORKERS: Final = frozenset({*STEPS, TakePermit, ReturnPermit})
 # In a durable run, the body of a `retry` may perform at most one operation from this set. The set
 # includes waiting for a signal, but not taking or returning a `Limit` permit.
 _COUNTED_IN_RETRY: Final = frozenset({*STEPS, operations.Signal})
-_LISTED_WAITS: Final = 20
 _FLOAT_BITS: Final = 53  # the precision of a float
 
 
@@ -239,7 +239,7 @@ class Requests:
     def children(self) -> list[str]:
         """List the ids of the child runs for which the program waits; at most 20."""
         exits = (name for name in self._waiters if name.startswith(EXIT_SIGNAL))
-        return [name.removeprefix(EXIT_SIGNAL) for name in islice(exits, _LISTED_WAITS)]
+        return [name.removeprefix(EXIT_SIGNAL) for name in islice(exits, LISTED_WAITS)]
 
     @property
     def waits_only_for_children(self) -> bool:
@@ -263,19 +263,23 @@ class Requests:
         """Count the signals of this name that the program has not received."""
         return len(self._unread.get(name, ()))
 
+    def is_awaited(self, name: str) -> bool:
+        """Return whether the program is waiting for a signal of this name."""
+        return name in self._waiters
+
     def unread_names(self) -> list[str]:
         """List up to 20 names of signals that the program has not received.
 
         Internal signals are left out.
         """
         names = (name for name in self._unread if not is_reserved(name))
-        return list(islice(names, _LISTED_WAITS))
+        return list(islice(names, LISTED_WAITS))
 
     def waits(self) -> list[RunWait]:
         """List up to 20 of the steps, signals and timers that the program is waiting for."""
         waits = map(self._described, self._open.values())
         stopping = (RunWait(each, "step", self.text_of_end(each)) for each in self._stopping)
-        return list(islice(chain(stopping, waits, self.timers.waits()), _LISTED_WAITS))
+        return list(islice(chain(stopping, waits, self.timers.waits()), LISTED_WAITS))
 
     def _described(self, waiting: _OpenRequest) -> RunWait:
         entry = waiting.entry

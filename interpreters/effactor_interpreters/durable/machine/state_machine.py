@@ -476,6 +476,10 @@ class Machine:
         """Count the signals of this name that the program has not received."""
         return self._requests.count_unread(name)
 
+    def is_awaited(self, name: str) -> bool:
+        """Return whether the program is waiting for a signal of this name."""
+        return self._requests.is_awaited(name)
+
     def unread_names(self) -> list[str]:
         """List up to 20 names of signals that the program has not received.
 

@@ -63,6 +63,7 @@ ONLY_CHILDREN: Final = "only children"
 # the run has no such step.
 REPEATABLE: Final = "repeatable"
 LISTED_UNREAD: Final = 20  # how many names of unread signals a status lists at most
+LISTED_WAITS: Final = 20  # how many steps, signal waits and timers a status lists at most
 
 # Matches the type tag of the error in an encoded outcome. All classes with a registered codec share
 # one tag, so for them we include the name that follows it.

@@ -30,6 +30,7 @@ from effactor_interpreters.durable.engine import (
     RunSnapshot,
     RunStatus,
     StartedRun,
+    StoredTimers,
     decode_progress,
     with_exception,
 )
@@ -696,7 +697,12 @@ class TemporalEngine:
         if _state_of(reader.description) != "running":
             return None
         workflow_state = await _checked_state(reader)
-        return RunSnapshot(_journal_with_inbox(workflow_state, time.time()))
+        journal = _journal_with_inbox(workflow_state, time.time())
+        last = workflow_state.last
+        if last is None or last.held is not None or await reader.stuck_reason():
+            return RunSnapshot(journal, None)
+        due_times = [] if last.alarm is None else [last.alarm]
+        return RunSnapshot(journal, StoredTimers(due_times, is_complete=False))
 
     async def prune(self, seconds: float, store: Store | None) -> Pruned:
         """Delete the runs that ended more than *seconds* ago.
