@@ -80,7 +80,8 @@ def cron(expression: str, zone: str, after: datetime | None) -> Do[datetime]:
     since = after or now
     while True:
         due = next_time("free_cron", expression, zone, since)
-        sleep = Sleep(max((due - now).total_seconds(), 0.0), cron=f"{expression} {zone}")
+        seconds = max((due - now).total_seconds(), 0.0)
+        sleep = Sleep(seconds, cron=f"{expression} {zone}", _due=int(due.timestamp()))
         # A sleep normally returns None. In a durable run it returns an `OtherCron` if a deployment
         # has changed the expression.
         other = yield from cast("Program[object]", sleep)

@@ -38,6 +38,7 @@ class Sleep(Operation[None]):
     seconds: float
     is_pause: bool = False
     cron: str = ""
+    _due: int = 0  # the time that `free_cron` will return, in seconds since 1970
 
     @override
     def describe(self) -> str:

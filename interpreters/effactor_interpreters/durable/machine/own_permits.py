@@ -5,12 +5,13 @@ the queue while the ancestors that await it hold all permits. Neither wait is ce
 parallel branch, a timeout or a larger size can end it. So the run logs a warning, and is not stuck.
 
 Nothing is stored for this. The reason in a status is derived from the tickets at each reading, so
-it goes away with the wait. A ticket is the key of its step, and so contains the step's position,
+it goes away with the wait. A ticket is the key of its step, and so contains its key position,
 which tells whether it was taken inside of another ticket's `with_permit`.
 """
 
 from __future__ import annotations
 
+import re
 from collections import Counter
 from typing import TYPE_CHECKING, Final, NamedTuple, final
 
@@ -24,7 +25,7 @@ if TYPE_CHECKING:
 
     from effactor_interpreters.storage.transactions import Transaction
 
-
+_SUFFIX: Final = re.compile(r"[+@].*")  # what follows the number in a key position
 _QUEUED: Final = """
     SELECT run, limit_name, ticket FROM effactor_tickets WHERE run {IN $1} AND usable_at IS NULL
     ORDER BY n
@@ -88,10 +89,11 @@ def _places_of(ticket: str) -> list[_Place]:
     # The parts of a position alternate between a number within a branch and the index of a branch.
     # The first part of a very deep position is a hash, which hides the outer places.
     parts = position.split(".")
+    numbers = [_SUFFIX.sub("", part) for part in parts]
     return [
-        _Place(".".join([run_and_seed, *parts[:depth]]), int(parts[depth]))
+        _Place(".".join([run_and_seed, *parts[:depth]]), int(numbers[depth]))
         for depth in range(0, len(parts), 2)
-        if parts[depth].isdecimal()
+        if numbers[depth].isdecimal()
     ]
 
 

@@ -4,9 +4,10 @@ A position is the path of a branch and a number. `2` is the third thing that the
 that is a group, `2.1.0` is the first thing in its branch 1. Steps, sleeps, signal waits, groups and
 forks each take a number.
 
-Timeouts, the pauses of retry policies and random draws take no number, so that adding one does not
+Timeouts, and the pauses and jitter of retry policies, take no number, so that adding one does not
 renumber the steps. They are named after the next number, with a marker and a count: `2~0` is the
-first pause before `2`. Positions are a file format, and part of each step's key.
+first pause before `2`. Positions are a file format. Keys and random draws have a counter of their
+own: see `key_numbers`.
 """
 
 from __future__ import annotations
@@ -31,15 +32,17 @@ if TYPE_CHECKING:
     from types import GeneratorType
 
     from effactor.programs._program import Program
+    from effactor_interpreters.durable.machine.key_numbers import KeyCounter, KeyPosition
     from effactor_interpreters.durable.machine.python_cleanup import CleanupStep
     from effactor_interpreters.durable.machine.requests import Requests
     from effactor_interpreters.durable.performing.run_steps import StartRun
-    from effactor_interpreters.fibers.durable_branches import ErrorGuard
+    from effactor_interpreters.fibers.durable_branches import DurableBranch, ErrorGuard
     from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.fibers.timer_handle import TimerHandle
 
 PAUSE: Final = "~"
 TIMEOUT: Final = "^"
+JITTER: Final = "j"
 RANDOM: Final = "r"
 UUID: Final = "u"
 
@@ -49,18 +52,27 @@ _PATH_DIGEST_BYTES: Final = 10
 
 @final
 class NumberedBranch:
-    """Hands out the positions within one concurrent branch of a run."""
+    """Hands out the positions within one concurrent branch of a run.
 
-    __slots__ = ("_marks", "_number", "_owner", "_path", "_program")
+    Attributes:
+        keys: Hands out the branch's key positions.
+    """
+
+    __slots__ = ("_marks", "_number", "_owner", "_path", "_program", "keys")
 
     def __init__(
-        self, owner: Requests, path: str = "", program: Program[Any, Any, Any] | None = None
+        self,
+        owner: Requests,
+        keys: KeyCounter,
+        path: str = "",
+        program: Program[Any, Any, Any] | None = None,
     ) -> None:
+        self.keys: Final = keys
         self._owner = owner
         self._path = path
         self._program = program  # kept only until `take_call` has read it
         self._number = 0
-        # Counts the pauses, timeouts and random draws since the branch's last numbered position.
+        # Counts the pauses, timeouts and jitters since the branch's last numbered position.
         # Each key is the character that marks such a position, like the `~` in `2~0`.
         self._marks: dict[str, int] = {}
 
@@ -77,7 +89,7 @@ class NumberedBranch:
         return position
 
     def take_marked(self, mark: str) -> str:
-        """Return a position such as `2~0` for a pause, timeout or random draw.
+        """Return a position such as `2~0` for a pause, a timeout or a jitter.
 
         This does not advance the branch's position counter (the `2` in the example).
         """
@@ -101,21 +113,33 @@ class NumberedBranch:
     def error_guard(self) -> ErrorGuard:
         return self._owner.error_guard
 
+    @property
+    def next_key_number(self) -> int:
+        return self.keys.number
+
     def answer_at_once(self, operation: object) -> object:
         return self._owner.answer_at_once(self, operation)
 
     def group(self, name: str, concurrency: int | None) -> DurableGroup:
         entry = self._owner.begin_branches(self, "group", name, concurrency)
-        return DurableGroup(entry.concurrency, partial(self._child, entry.position))
+        key_position = self.keys.take(entry.key_position)
+        return DurableGroup(entry.concurrency, partial(self._child, entry.position, key_position))
 
     def fork(self, program: Program[Any, Any, Any]) -> NumberedBranch:
-        path = self._owner.begin_branches(self, "fork", "fork", None).position
-        return self._child(path, 0, program)
+        entry = self._owner.begin_branches(self, "fork", "fork", None)
+        return self._child(entry.position, self.keys.take(entry.key_position), 0, program)
 
-    def _child(self, parent: str, index: int, program: Program[Any, Any, Any]) -> NumberedBranch:
-        if len(parent) > _LONGEST_PATH:
-            parent = blake2b(parent.encode(), digest_size=_PATH_DIGEST_BYTES).hexdigest()
-        return NumberedBranch(self._owner, f"{parent}.{index}.", program)
+    def _child(
+        self, position: str, key_position: KeyPosition, index: int, program: Program[Any, Any, Any]
+    ) -> NumberedBranch:
+        key_path = _path_of_branch(key_position._replace(due=0).text(), index)
+        keys = self.keys.of_branch(key_path, key_position.due)
+        return NumberedBranch(self._owner, keys, _path_of_branch(position, index), program)
+
+    def on_outcome_of(self, other: DurableBranch) -> None:
+        """Called when this branch gets the outcome of a branch or a fork."""
+        assert isinstance(other, NumberedBranch)
+        self.keys.on_due_time(other.keys.due)
 
     def timeout(self, seconds: float, expire: Callable[[], None]) -> TimerHandle:
         return self._owner.begin_timeout(self, seconds, expire)
@@ -124,8 +148,9 @@ class NumberedBranch:
         assert isinstance(fiber.owner, VirtualOwner)  # a `Stepping` runs each durable run
         fiber.owner.move_to_front(fiber)
 
-    def on_retry(self, program: Program[Any, Any, Any], attempt: int) -> None:
+    def on_retry(self, program: Program[Any, Any, Any], attempt: int, key_number: int) -> None:
         """Called when a `retry` starts its second or a later attempt."""
+        self.keys.go_back_to(key_number)
         self._owner.on_retry(program, attempt)
 
     def check_start(self, start: StartRun) -> None:
@@ -146,6 +171,12 @@ class NumberedBranch:
     def on_never_started(self, program: Program[Any, Any, Any]) -> None:
         """Called when this fork is interrupted before it has started to run."""
         self._owner.on_never_started(program)
+
+
+def _path_of_branch(parent: str, index: int) -> str:
+    if len(parent) > _LONGEST_PATH:
+        parent = blake2b(parent.encode(), digest_size=_PATH_DIGEST_BYTES).hexdigest()
+    return f"{parent}.{index}."
 
 
 def _refuse(step: CleanupStep | None) -> None:

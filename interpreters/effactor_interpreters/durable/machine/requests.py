@@ -33,6 +33,7 @@ from effactor.programs._cron import OtherCron
 from effactor.programs._errors import NoInterpreter
 from effactor.programs._exits import FailedWith, Succeeded
 from effactor.programs._names import name_of
+from effactor.programs._retries import JITTER
 from effactor.programs._runs import ReportProgress
 from effactor.programs._signals import is_reserved
 from effactor.streams import _sources as sources
@@ -59,6 +60,7 @@ from effactor_interpreters.durable.records.events import (
     JournalEvent,
     RunWait,
 )
+from effactor_interpreters.durable.records.formats import FIRST_FORMAT
 from effactor_interpreters.durable.records.seeds import DRAW_BITS, derived, label_of
 from effactor_interpreters.durable.records.steps import (
     STEPS,
@@ -137,7 +139,6 @@ class Requests:
         progress: The encoded value of the latest `free_progress`, or None.
         new_progress: The encoded values of all `free_progress` calls since the current event.
         last_read_signal: The latest user's signal that the program has received or set aside.
-        awaited_names: The names of all users' signals for which the program has waited.
         unusable_signal: The signal that has made the run stuck, for example because its class no
             longer exists; or None.
     """
@@ -159,7 +160,6 @@ class Requests:
         self.progress: str | None = None
         self.new_progress: Final[list[str]] = []
         self.last_read_signal: JournalEvent | None = None
-        self.awaited_names: Final[set[str]] = set()
         self.unusable_signal: JournalEvent | None = None
         self._run = run
         self._recorder = recorder
@@ -354,7 +354,7 @@ class Requests:
         elif has_result:
             # An actor answers a repeated idempotency key with its stored reply. We want it to
             # handle the message again, so we need a new key.
-            key_position = f"{position}+{self._run.event.number}"
+            key_position = self._renewed_key_position(step)
             step = step._replace(key=self._key_of(key_position), attempt=1)
             if shared_key is not None:
                 shared_key.text = key_position
@@ -363,6 +363,12 @@ class Requests:
         if shared_key is not None:
             shared_key.attempts = step.attempt
             shared_key.rejected_results = step.rejected_results
+
+    def _renewed_key_position(self, step: DurableStep) -> str:
+        if self.format == FIRST_FORMAT:
+            return f"{step.position}+{self._run.event.number}"
+        branch = cast("NumberedBranch", self.fiber_at(step.position).branch)
+        return branch.keys.take_renewed(step.key.rpartition("/")[2])
 
     def _key_of(self, position: str) -> str:
         # The label keeps the idempotency key unique. The position is not enough, because positions
@@ -465,13 +471,18 @@ class Requests:
     def _now(self, _branch: NumberedBranch, _operation: object) -> datetime:
         return datetime.fromtimestamp(self._run.time, UTC)
 
-    def _random(self, branch: NumberedBranch, _operation: object) -> float:
+    def _random(self, branch: NumberedBranch, operation: object) -> float:
+        # The number of jitters depends on the attempts, so they must not shift the other draws.
+        if operation is JITTER and self.format > FIRST_FORMAT:
+            name = branch.take_marked(positions.JITTER)
+        else:
+            name = branch.keys.take_draw(positions.RANDOM)
         # Keep only as many bits as a float can hold. Otherwise the division could round up to 1.0.
-        highest_bits = self._draw(branch, positions.RANDOM) >> (DRAW_BITS - _FLOAT_BITS)
+        highest_bits = self._draw(name) >> (DRAW_BITS - _FLOAT_BITS)
         return highest_bits / (1 << _FLOAT_BITS)
 
     def _uuid(self, branch: NumberedBranch, _operation: object) -> UUID:
-        return UUID(int=self._draw(branch, positions.UUID), version=4)
+        return UUID(int=self._draw(branch.keys.take_draw(positions.UUID)), version=4)
 
     def _log(self, _branch: NumberedBranch, line: operations.Log) -> None:
         if not self._run.is_quiet():
@@ -506,8 +517,8 @@ class Requests:
     }
     """The operations that are no steps, for the run and for the prediction in `catching`."""
 
-    def _draw(self, branch: NumberedBranch, mark: str) -> int:
-        return int.from_bytes(derived(self.seed, branch.take_marked(mark)))
+    def _draw(self, name: str) -> int:
+        return int.from_bytes(derived(self.seed, name))
 
     def _new_entry(
         self, branch: NumberedBranch, kind: EntryKind, name: str, digest: str = "", text: str = ""
@@ -545,6 +556,8 @@ class Requests:
 
         def described(entry: JournalEntry) -> JournalEntry:
             entry = entry._replace(text=request.describe(), arguments=shown_arguments(operation))
+            if shared_key is None or not shared_key.text:
+                entry = _with_next_key(entry, branch)
             if shared_key is None:
                 return entry
             return entry._replace(
@@ -558,7 +571,11 @@ class Requests:
         # from that entry. So the key stays the same even if new code adds or removes a `retry`.
         entry = self._recorder.begin(entry, described)
         position = entry.position
-        key_position = entry.repeats or position
+        key_position = entry.key_position
+        if entry.repeats:
+            branch.keys.skip()
+        else:
+            branch.keys.take(key_position)
         key = self._key_of(key_position)
         trace = {} if self._trace is None else self._trace.headers_for_step(position)
         attempt = entry.earlier_attempts + 1
@@ -623,12 +640,13 @@ class Requests:
             entry = JournalEntry(position, "pause", "pause", text=f"pause {sleep.seconds:g} s")
         else:
             entry = self._new_entry(branch, "sleep", "sleep", text=request.describe())
+            branch.keys.skip()
             if sleep.cron:
-                entry = entry._replace(arguments={CRON: sleep.cron})
+                due_time = sleep._due if self.format > FIRST_FORMAT else 0
+                entry = entry._replace(arguments={CRON: sleep.cron}, due=due_time)
         stored = self._recorder.begin(entry)
         position = stored.position
-        stored_cron = (stored.arguments or {}).get(CRON, "")
-        is_outdated = bool(sleep.cron) and sleep.cron != stored_cron
+        is_outdated = bool(sleep.cron) and sleep.cron != _cron_of(stored)
         due = self._run.time + (0.0 if is_outdated else sleep.seconds)
         timer = RunTimer(
             key=position,
@@ -636,7 +654,7 @@ class Requests:
             seconds=sleep.seconds,
             due=due,
             is_timeout=False,
-            fire=partial(self._end_cron, request, stored_cron) if sleep.cron else request.answer,
+            fire=partial(self._end_cron, request, branch, stored) if sleep.cron else request.answer,
             timers=self.timers,
             is_outdated=is_outdated,
             paused=request._fiber if sleep.is_pause else None,
@@ -651,10 +669,14 @@ class Requests:
         request._began = timer.text, self._run.time
         request.on_cancel = cancel
 
-    def _end_cron(self, request: Request, stored_cron: str) -> None:
+    def _end_cron(self, request: Request, branch: NumberedBranch, stored: JournalEntry) -> None:
+        stored_cron = _cron_of(stored)
         if self._run.event.detail == CRON_CHANGED:
             request.answer(OtherCron(stored_cron, has_fired=False))
-        elif stored_cron in {request.operation.cron, ""}:
+            return
+        # We use the stored due time, so that no change of code can change the key of a step.
+        branch.keys.on_due_time(stored.due)
+        if stored_cron in {request.operation.cron, ""}:
             request.answer()
         else:
             request.answer(OtherCron(stored_cron, has_fired=True))
@@ -667,7 +689,6 @@ class Requests:
         except (TypeError, ImportError) as error:
             request.die(error)
         else:
-            self.awaited_names.add(request.operation.name)
             self._run.on_signal_awaited(request.operation.name)
             self._begin_wait(request, branch, shared_key)
 
@@ -677,6 +698,7 @@ class Requests:
         name: str = request.operation.name
         entry = self._new_entry(branch, "signal", f"signal {name}", text=request.describe())
         position = self._recorder.begin(entry).position
+        branch.keys.skip()
         self._open[position] = _OpenRequest(request, entry, shared_key=shared_key)
         if name.startswith(EXIT_SIGNAL):
             self._awaited_children += 1
@@ -705,7 +727,7 @@ class Requests:
     ) -> JournalEntry:
         """Record the start of a group or a fork in the journal, and return the entry."""
         entry = self._new_entry(branch, kind, name, text=name)
-        return self._recorder.begin(entry._replace(concurrency=concurrency))
+        return self._recorder.begin(_with_next_key(entry._replace(concurrency=concurrency), branch))
 
     def check_start(self, branch: NumberedBranch, start: StartRun) -> None:
         """Raise if the engine would refuse *start*, unless the journal already has that step."""
@@ -741,6 +763,15 @@ class Requests:
         if not self._run.is_quiet():
             text = "the run %s has interrupted the fork %s before it started; join it first"
             LOG.warning(text, quoted(self._run.run), name_of(program))
+
+
+def _with_next_key(entry: JournalEntry, branch: NumberedBranch) -> JournalEntry:
+    key_position = branch.keys.next_key_position
+    return entry if key_position == entry.position else entry._replace(key=key_position)
+
+
+def _cron_of(sleep: JournalEntry) -> str:
+    return (sleep.arguments or {}).get(CRON, "")
 
 
 def has_returned(step: DurableStep, outcome: Exit[Any, Any]) -> bool:

@@ -10,6 +10,7 @@ Invariants:
 * A ticket that was taken is returned, even if the run is interrupted while it waits in the queue.
 * Only a used permit starts a cooldown. Otherwise a run that waits with a timeout and retries would
   extend the cooldown forever.
+* The wait for a permit and its cooldown do not change the keys of later steps.
 """
 
 from __future__ import annotations
@@ -43,6 +44,7 @@ if TYPE_CHECKING:
 
     from effactor.coordination._limit import Limit
     from effactor.programs._program import AnyProgram
+    from effactor_interpreters.durable.machine.key_numbers import KeyCounter
     from effactor_interpreters.durable.machine.positions import NumberedBranch
     from effactor_interpreters.fibers.fiber import Fiber
 
@@ -78,9 +80,13 @@ class _StartedChild:
 class _TakenTicket:
     """A run's handle for its place in the queue of a `Limit`, and later for its permit."""
 
-    def __init__(self, limit: Limit, program: AnyProgram, stored: list[Any]) -> None:
+    def __init__(
+        self, limit: Limit, program: AnyProgram, keys: KeyCounter, stored: list[Any]
+    ) -> None:
         self._limit = limit
         self._program = program
+        self._keys = keys
+        self._key_number = keys.number
         self._ticket = record_from(Ticket, list(stored))
         self._was_used = False
 
@@ -96,10 +102,13 @@ class _TakenTicket:
 
     def _begin_use(self, _result: object) -> AnyProgram:
         self._was_used = True
+        self._keys.go_back_to(self._key_number)
         return self._program
 
     def give_back(self) -> AnyProgram:
         """Release the permit, or leave the queue if no permit has been granted yet."""
+        if not self._was_used:
+            self._keys.go_back_to(self._key_number)
         limit = self._limit
         return ReturnPermit(limit.name, limit.size, limit.per, self._ticket.id, self._was_used)
 
@@ -109,8 +118,9 @@ def _sleep_until(due: float, now: datetime) -> AnyProgram:
     return Sleep(seconds) if seconds > 0 else Pure(None)
 
 
-def _holding(limit: Limit, program: AnyProgram) -> AnyProgram:
-    take = TakePermit(limit.name, limit.size, limit.per).map(partial(_TakenTicket, limit, program))
+def _holding(limit: Limit, program: AnyProgram, fiber: Fiber) -> AnyProgram:
+    as_ticket = partial(_TakenTicket, limit, program, cast("NumberedBranch", fiber.branch).keys)
+    take = TakePermit(limit.name, limit.size, limit.per).map(as_ticket)
     return Bracket(take, _TakenTicket.use, _TakenTicket.give_back, is_permit=True)
 
 
@@ -137,8 +147,8 @@ def _within_limit(operation: WithinLimit[Any, Any], fiber: Fiber) -> Any:
     # This is a rate limit. It restricts only how often programs start, so release the permit before
     # running the program.
     if limit.per:
-        return in_place(fiber, _holding(limit, Pure(None)).then(operation.source))
-    return in_place(fiber, _holding(limit, operation.source))
+        return in_place(fiber, _holding(limit, Pure(None), fiber).then(operation.source))
+    return in_place(fiber, _holding(limit, operation.source, fiber))
 
 
 RUN_PROGRAMS: Final[dict[type[Any], Callable[[Any, Fiber], Any]]] = {

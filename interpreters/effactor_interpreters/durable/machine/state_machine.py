@@ -54,6 +54,7 @@ from effactor_interpreters.durable.machine.held_exceptions import (
     marked_as_held,
 )
 from effactor_interpreters.durable.machine.journal_comparison import ReactionRecorder
+from effactor_interpreters.durable.machine.key_numbers import KeyCounter
 from effactor_interpreters.durable.machine.late_imports import LateImports
 from effactor_interpreters.durable.machine.points import WITH_POINTS
 from effactor_interpreters.durable.machine.positions import NumberedBranch
@@ -266,6 +267,7 @@ class Machine:
         self._error_guard = RunErrorGuard(self, self._recorder, question)
         self._discards = DiscardWatcher(is_durable=True)
         self._stepping: Stepping[Any, Any] | None = None
+        self._keys = KeyCounter(self.format)  # of the main branch
         self._workflow: object = None  # the run's program, which errors name
 
         self._requests = Requests(
@@ -508,11 +510,6 @@ class Machine:
         return self._requests.last_read_signal
 
     @property
-    def awaited_names(self) -> set[str]:
-        """The names of all users' signals for which the program has waited."""
-        return self._requests.awaited_names
-
-    @property
     def has_output(self) -> bool:
         """Whether `take_events` or `take_steps` would return anything."""
         return bool(self._unstored) or self.has_new_steps
@@ -709,7 +706,7 @@ class Machine:
         if isinstance(outcome, Succeeded) and isinstance(outcome.value, operations.Again):
             # Positions restart after `Again`, so the old seed would repeat step keys and random
             # numbers.
-            seed = seed_after_again(self._requests.seed)
+            seed = seed_after_again(self._requests.seed, self._keys.due)
             trace = None if self.trace is None else self.trace.headers_for_again()
             try:
                 self.again = self._programs.call_of(
@@ -795,7 +792,7 @@ class Machine:
         if start.is_cleanup:
             new_fiber = partial(_fiber_of_cleanup, new_fiber)
         contents = _RunContents(self.run, self._programs, self.refuse)
-        branch = NumberedBranch(self._requests)
+        branch = NumberedBranch(self._requests, self._keys)
         self._stepping = Stepping(start.program, self._admit, contents, new_fiber, branch, _TABLE)
 
     def _take_outcome(self, event: JournalEvent) -> None:

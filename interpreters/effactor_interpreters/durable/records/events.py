@@ -163,9 +163,13 @@ class JournalEntry(NamedTuple):
         arguments: A step's arguments for display, by parameter name.
         branch: In the first entry of a branch, the hash of the call that the branch runs.
         concurrency: The concurrency limit of a group, if it has one.
-        repeats: If a `retry` repeats a step, the earlier position whose key the step reuses.
+        repeats: If a `retry` repeats a step, the key position that the step reuses.
         earlier_attempts: How often that step was attempted before.
         rejected_results: How many results of that step the program has rejected.
+        key: The key position of a step, group or fork, unless it is *position* or *repeats*. See
+            `key_numbers`.
+        due: The time that the sleep of a `free_cron` stands for, in seconds since 1970. It is 0 in
+            a run of format 6.
     """
 
     position: str
@@ -179,6 +183,13 @@ class JournalEntry(NamedTuple):
     repeats: str = ""
     earlier_attempts: int = 0
     rejected_results: int = 0
+    key: str = ""
+    due: int = 0
+
+    @property
+    def key_position(self) -> str:
+        """The last part of a step's idempotency key."""
+        return self.repeats or self.key or self.position
 
 
 class Unwinding(NamedTuple):

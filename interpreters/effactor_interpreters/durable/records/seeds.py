@@ -45,14 +45,22 @@ def seed_of_round(world: World) -> str:
     return f"{world.identity()[-_LONG_LABEL_DIGITS:]}-{world.secret()}"
 
 
-def seed_after_again(seed: str) -> str:
-    """Derive the seed with which a run continues after it has returned `Again`."""
-    return _seed_under_same_id(seed, "after Again")
+def seed_after_again(seed: str, due: int = 0) -> str:
+    """Derive the seed with which a run continues after it has returned `Again`.
+
+    *due* is the latest due time that `free_cron` has returned to the run, or 0.
+    """
+    return _seed_under_same_id(seed, f"after Again at {due}" if due else "after Again")
 
 
 def seed_of_further_round(seed: str, rounds: int, seed_of_last_read: str) -> str:
     """Derive the seed of a round from that of a signal which has begun *rounds* rounds before."""
     return _seed_under_same_id(seed, f"after {rounds} rounds and {seed_of_last_read}")
+
+
+def seed_of_several_signals(seed: str, others: list[str]) -> str:
+    """Derive the seed of a round for which signals of several names wait, from their seeds."""
+    return _seed_under_same_id(seed, f"beside {' '.join(others)}")
 
 
 def _seed_under_same_id(seed: str, occasion: str) -> str:

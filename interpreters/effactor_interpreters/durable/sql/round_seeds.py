@@ -1,20 +1,24 @@
-"""Gives a new round the seed of its first signal, so that a restore of the database charges once.
+"""Gives a new round its seed from the signals that wait, so that a restore charges once.
 
 Each signal for an id with rounds is stored with a seed. If the signal is in a backup, its round has
 the same keys after a restore. A signal that is sent after the restore has a new seed, and so its
 round cannot get the keys of a round that was lost.
 
 A round needs its seed before it reads a signal. Signals of one name are read in order, so only the
-oldest signal of each name can be its first. If several names wait, we prefer those for which the
-previous round has waited, and then those that have not begun a round yet. So a signal that nobody
-reads does not lend its seed to the rounds of other signals.
+oldest signal of each name can be its first. If one name waits, the round gets that signal's seed.
+If several names wait, we cannot know which signal the round will read, so its seed follows from all
+of them. A signal that nobody reads then does not give a new signal the keys of a lost one.
 
-Invariant: no two rounds get the same seed. A round may leave its first signal unread, so that
+Invariant: no two rounds get the same seed. A round may leave the oldest signal unread, so that
 signal counts the rounds that it has begun, in the commit that begins them. An owner that has loaded
 the signal from the inbox must update its copy, which it will later write to the journal.
 
-Rejected: deriving the seed from that of the previous round, or from the number of the round. After
-a restore, a new signal would get the keys of a lost one, and its provider would ignore it.
+Rejected:
+
+* Deriving the seed from that of the previous round, or from the number of the round. After a
+  restore, a new signal would get the keys of a lost one, and its provider would ignore it.
+* Guessing the signal from the names for which the previous round has waited. A wrong guess has the
+  same result.
 """
 
 from __future__ import annotations
@@ -22,12 +26,15 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, NamedTuple, TypeAlias
 
 from effactor_interpreters.durable.records.damage import readable
-from effactor_interpreters.durable.records.seeds import seed_of_further_round
+from effactor_interpreters.durable.records.seeds import (
+    seed_of_further_round,
+    seed_of_several_signals,
+)
 from effactor_interpreters.durable.records.signal_seeds import SignalSeed, seed_in, with_seed
 from effactor_interpreters.durable.sql import inbox
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Sequence
+    from collections.abc import Sequence
 
     from effactor_interpreters.durable.records.events import JournalEvent
     from effactor_interpreters.durable.sql.inbox import InboxItem, NewItem
@@ -39,12 +46,10 @@ class PreviousRound(NamedTuple):
 
     Attributes:
         unread: The signals in its journal that it has not received.
-        awaited: The names of the signals for which it has waited.
         last_read: The last signal that it has received or set aside, if any.
     """
 
     unread: Sequence[JournalEvent] = ()
-    awaited: Collection[str] = ()
     last_read: JournalEvent | None = None
 
 
@@ -75,9 +80,10 @@ def take_seed(run: str, previous: PreviousRound, spare_seed: str) -> Transaction
 
     The run must be locked. *spare_seed* is used if the seed of the first signal is damaged.
     """
-    first = yield from _first_signal(run, previous)
-    if first is None:
+    oldest = yield from _oldest_of_each_name(run, previous)
+    if not oldest:
         return None
+    first, *others = oldest
     stored = seed_in(_link_of(first)) or SignalSeed(spare_seed)
     seed = stored.seed
     if stored.rounds:
@@ -85,6 +91,9 @@ def take_seed(run: str, previous: PreviousRound, spare_seed: str) -> Transaction
         # restore would repeat the keys of the lost rounds, whatever those before them have read.
         read = previous.last_read and seed_in(previous.last_read.detail)
         seed = seed_of_further_round(seed, stored.rounds, read.seed if read else "")
+    if others:
+        seeds = [seed_in(_link_of(each)) or SignalSeed(spare_seed) for each in others]
+        seed = seed_of_several_signals(seed, [each.seed for each in seeds])
     link = with_seed(_link_of(first), stored._replace(rounds=stored.rounds + 1))
     if isinstance(first, inbox.InboxItem):
         yield from inbox.set_link(run, first.number, link)
@@ -93,21 +102,17 @@ def take_seed(run: str, previous: PreviousRound, spare_seed: str) -> Transaction
     return NextRound(seed, unread)
 
 
-def _first_signal(run: str, previous: PreviousRound) -> Transaction[_Signal | None]:
-    def doubts(signal: _Signal) -> tuple[bool, bool]:
-        stored = seed_in(_link_of(signal))
-        has_begun_round = stored is not None and stored.rounds > 0
-        return signal.key not in previous.awaited, has_begun_round
-
-    oldest_by_name: dict[str, _Signal] = {}
-    for event in previous.unread:
-        oldest_by_name.setdefault(event.key, event)
-    # With a backlog, the journal usually has the first signal, and we need not read the inbox.
-    if all(any(doubts(signal)) for signal in oldest_by_name.values()):
+def _oldest_of_each_name(run: str, previous: PreviousRound) -> Transaction[list[_Signal]]:
+    """List the oldest waiting signal of each name, in the order of their arrival."""
+    waiting: Sequence[_Signal] = previous.unread
+    # With a backlog, the journal has the oldest signals, and we need not read the inbox.
+    if not waiting:
         in_inbox = yield from inbox.read_oldest_signals(run)
-        for item in sorted(map(readable, in_inbox.items)):
-            oldest_by_name.setdefault(item.key, item)
-    return min(oldest_by_name.values(), key=doubts, default=None)
+        waiting = sorted(map(readable, in_inbox.items))
+    oldest_by_name: dict[str, _Signal] = {}
+    for signal in waiting:
+        oldest_by_name.setdefault(signal.key, signal)
+    return list(oldest_by_name.values())
 
 
 def _link_of(signal: _Signal) -> str:
