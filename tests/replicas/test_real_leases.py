@@ -5,7 +5,9 @@ from __future__ import annotations
 import asyncio
 import math
 import struct
+import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from typing import TYPE_CHECKING
 from unittest.mock import Mock
@@ -34,7 +36,8 @@ from effactor import (
 )
 from effactor.errors import AskTimeout, Deadlock
 from effactor.interpreters import trace_messages
-from effactor_interpreters.runtime.persistence import leases
+from effactor_interpreters.runtime.persistence import leases, renewal_thread
+from effactor_interpreters.runtime.persistence.renewal_thread import THREAD_NAME
 from effactor_interpreters.storage import actor_leases, postgres, postgres_hints
 from effactor_interpreters.storage.database import CommitUnknown
 from effactor_interpreters.storage.store import ActorCommit, StoredName
@@ -90,7 +93,7 @@ async def test_a_renewal_needs_no_connection_of_the_pool(postgres_url: str) -> N
         await slow.end()
 
 
-async def test_each_repeat_is_logged_and_counted_and_doubles_the_lease(
+async def test_each_repeat_is_logged_and_counted_and_stores_no_longer_lease(
     tmp_path: Path, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     async def lose_twice(diary: Diary) -> None:
@@ -109,8 +112,39 @@ async def test_each_repeat_is_logged_and_counted_and_doubles_the_lease(
         await system.ask(ADA, lose_twice)
         assert await system.ask(ADA, read) == ["once"]
         await meters.until("handler.repeats", {"shop Diary function": 2})
-    assert lengths == [1, 2, 4]
+    assert lengths == [1, 1, 1]
     assert caplog.text.count("again for a message of type function, because its lease ended") == 2
+
+
+async def test_a_repeated_handler_keeps_its_lease_while_it_blocks_but_not_for_ever(
+    store: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def until_renewals_end() -> None:
+        async with replicas(1, store) as [observer]:
+            now.return_value = leases.LEASE - 0.1
+            await until_renewed(observer)
+            await until_renewed(observer)
+            [[seconds]] = await query(observer, SECONDS_LEFT, time.time())
+            assert seconds <= leases.LEASE
+            now.return_value = leases.LEASE + 0.1
+            await until(lambda: all(each.name != THREAD_NAME for each in threading.enumerate()))
+
+    async def lose_and_block(diary: Diary) -> None:
+        diary.lines.append("once")
+        runs.append(None)
+        if len(runs) == 1:
+            await end_leases(system)
+            return
+        with ThreadPoolExecutor() as executor:
+            executor.submit(asyncio.run, until_renewals_end()).result()
+
+    runs: list[None] = []
+    now = Mock(return_value=0)
+    monkeypatch.setattr(leases, "_RENEWAL_INTERVAL", 0.02)
+    monkeypatch.setattr(renewal_thread, "time", Mock(monotonic=now))
+    async with replicas(1, store) as [system]:
+        await system.ask(ADA, lose_and_block)
+        assert await system.ask(ADA, read) == ["once"]
 
 
 async def test_only_an_expired_lease_is_taken_over_and_its_holder_cannot_commit(store: str) -> None:
@@ -139,6 +173,7 @@ async def test_a_lease_ends_early_only_if_it_is_silent_and_its_connection_is_gon
         assert seen.backend == database.hints.backend
         assert not seen._replace(now=seen.expires - 4.1).may_be_dead
         assert seen._replace(now=seen.expires - 3.9).may_be_dead
+        assert seen._replace(now=seen.expires - 300).may_be_dead
         assert not seen._replace(now=seen.expires - 0.1, backend=None).may_be_dead
         revoke = partial(actor_leases.revoke_if_dead, lease)
         assert not await database.write(partial(revoke, seen))

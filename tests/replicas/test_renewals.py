@@ -49,7 +49,7 @@ def lease_tasks() -> int:
 
 
 @simulated
-async def test_a_renewal_keeps_the_length_of_each_lease_and_skips_the_newest() -> None:
+async def test_a_renewal_gives_each_lease_the_same_length_and_skips_the_newest() -> None:
     async with replicas(1) as [system]:
         await hold(system, "a", losses=2)
         await hold(system, "b", losses=9)
@@ -58,9 +58,9 @@ async def test_a_renewal_keeps_the_length_of_each_lease_and_skips_the_newest() -
         await asyncio.sleep(0.1)
         await hold(system, "d")
         await asyncio.sleep(0.3)
-        assert await seconds_left(system) == [19.9, 319.9, 4.9, 4.7]
+        assert await seconds_left(system) == [4.9, 4.9, 4.9, 4.7]
         await asyncio.sleep(0.5)
-        assert await seconds_left(system) == [19.9, 319.9, 4.9, 4.9]
+        assert await seconds_left(system) == [4.9, 4.9, 4.9, 4.9]
 
 
 @simulated

@@ -1,0 +1,122 @@
+"""`RenewalThread`: renews the leases of repeated handlers while the event loop is blocked.
+
+A handler that blocks the loop loses its lease, and runs again. Each loss doubles the time for which
+it may block, so that it is stored in the end.
+
+Invariants:
+
+* The stored lease is never longer than usual. The thread dies or pauses with its process, so the
+  wait for a killed holder does not grow with its losses.
+* The thread stops renewing a lease when the loop has been blocked for that lease's time.
+* The thread ends with its last lease, and connects only once the loop is blocked.
+
+No thread can help while C code holds the GIL. That counts as a pause of the process.
+
+Rejected: storing a longer lease. On a file or behind a pooler, a waiter cannot tell a blocked
+holder from a dead one, and would wait for minutes.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import threading
+import time
+from contextlib import AsyncExitStack, suppress
+from functools import partial
+from typing import TYPE_CHECKING, Final, TypeAlias, cast, final
+
+from effactor_interpreters.storage import actor_leases
+from effactor_interpreters.storage.errors import StoreFailed
+from effactor_interpreters.storage.loop_time import LoopTimeout
+from effactor_interpreters.storage.postgres import ServerIsFull
+from effactor_interpreters.storage.sqlite import SqliteDatabase
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
+    from effactor_interpreters.storage.actor_leases import LeaseTerms
+    from effactor_interpreters.storage.database import Database
+    from effactor_interpreters.storage.postgres import PostgresDatabase
+    from effactor_interpreters.storage.transactions import Transaction
+
+_Write: TypeAlias = "Callable[[Callable[[], Transaction[None]]], Awaitable[None]]"
+
+THREAD_NAME: Final = "effactor-actor-leases"
+
+
+@final
+class RenewalThread:
+    """Renews leases in one database every *interval* seconds, each time within *timeout*."""
+
+    def __init__(self, database: Database, interval: float, timeout: float) -> None:
+        self._database = database
+        self._interval = interval
+        self._timeout = timeout
+        self._lock = threading.Lock()  # guards the next two attributes
+        self._longest_blocks: dict[LeaseTerms, float] = {}
+        self._is_running = False
+        self._loop_ran_at = time.monotonic()
+
+    # ------------------------------------------------------------ called on the event loop
+
+    def add(self, lease: LeaseTerms, longest_block: float) -> None:
+        """Let *lease* outlast a block of the event loop of up to *longest_block* seconds."""
+        self.on_loop_ran()
+        # If the process can start no thread, the lease only lasts as long as any other.
+        with self._lock, suppress(RuntimeError):
+            self._longest_blocks[lease] = longest_block
+            if not self._is_running:
+                threading.Thread(target=self._main, name=THREAD_NAME, daemon=True).start()
+                self._is_running = True
+
+    def remove(self, lease: LeaseTerms) -> None:
+        with self._lock:
+            self._longest_blocks.pop(lease, None)
+
+    def on_loop_ran(self) -> None:
+        self._loop_ran_at = time.monotonic()
+
+    # ------------------------------------------------------------ called in the thread
+
+    def _main(self) -> None:
+        loop = asyncio.new_event_loop()
+        try:
+            loop.run_until_complete(self._keep_renewing())
+            loop.run_until_complete(asyncio.sleep(0))  # lets a closed transport close its socket
+        finally:
+            loop.close()
+
+    async def _keep_renewing(self) -> None:
+        async with AsyncExitStack() as at_end:
+            write: _Write | None = None
+            while (leases := self._leases_to_renew()) is not None:
+                # If a lease ends because of an error, its commit finds that out and reports it.
+                with suppress(StoreFailed, ServerIsFull, TimeoutError), LoopTimeout(self._timeout):
+                    if leases:
+                        write = write or self._connect(at_end)
+                        backend = self._database.hints.backend
+                        await write(partial(actor_leases.renew, leases, leases[0].seconds, backend))
+                await asyncio.sleep(self._interval)
+
+    def _leases_to_renew(self) -> list[LeaseTerms] | None:
+        """Return the leases that the event loop has failed to renew, or None if we must end."""
+        blocked_for = time.monotonic() - self._loop_ran_at
+        with self._lock:
+            blocks = self._longest_blocks
+            for lease in [each for each in blocks if blocked_for + each.seconds > blocks[each]]:
+                del blocks[lease]
+            if not blocks:
+                self._is_running = False
+                return None
+            return list(blocks) if blocked_for > 2 * self._interval else []
+
+    def _connect(self, at_end: AsyncExitStack) -> _Write:
+        """Prepare a connection for this thread, because the others belong to the blocked loop."""
+        if isinstance(self._database, SqliteDatabase):
+            file = SqliteDatabase(self._database.path)
+            at_end.push_async_callback(file.close)
+            return file.write_unflushed
+        server = cast("PostgresDatabase", self._database)
+        pool = server.new_reserved_pool()
+        at_end.callback(pool.close)
+        return partial(server.write_on, pool, is_one_statement=True, waits_for_room=False)
