@@ -245,9 +245,9 @@ class Actor(Generic[M_contra]):
     reply and the id of each message are stored in one transaction before the reply leaves. A
     repeated id gets the first reply or declared failure. A handler that raises or is cancelled
     changes no state. What a handler tells, publishes or starts is stored in the same transaction,
-    and delivered afterwards, at least once. `on_started` sees the stored state. The state is stored
-    under `"card"` and the name of the actor, so the class may be moved or renamed. Subclasses
-    inherit the option.
+    and delivered afterwards, at least once. `on_started` sees the stored state, and the start fails
+    if it changes that state. The state is stored under `"card"` and the name of the actor, so the
+    class may be moved or renamed. Subclasses inherit the option.
 
     Each process that shares the store has its own copy of a persistent actor, and the copies take
     turns, so one handler runs at a time. Its timers are stored too. It cannot use `become` or
@@ -560,7 +560,8 @@ class Actor(Generic[M_contra]):
         """Return the state of a persistent actor, which effactor stores after each message.
 
         It may run several times for one message, so it must not change the actor. It may be
-        `async def` or return a program. effactor never calls it on an actor that is not persistent.
+        `async def` or return a program. An actor that has it does not start unless its class has
+        `persistent=`. Write `persistent=None` to keep the state in memory.
 
         Returns:
             A value that can be stored, such as a dataclass or a dict of plain values.

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from pathlib import Path
 
 
-class Cart(Actor[int]):
+class Cart(Actor[int], persistent=None):
     total = 0
 
     def __init__(self) -> None:

@@ -49,7 +49,7 @@ class Count(Message[list[int]]):
 PID = Do(lambda _: os.getpid())
 
 
-class Counter(Actor[Add | Do | Count | Urgent]):
+class Counter(Actor[Add | Do | Count | Urgent], persistent=None):
     envelopes = True
 
     def __init__(self, log: ActorRef[Any] | None = None) -> None:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import threading
 from dataclasses import dataclass, field
 from functools import partial, wraps
 from typing import TYPE_CHECKING, Any, ParamSpec
@@ -37,7 +36,7 @@ from effactor import (
 from effactor.actors import stash
 from effactor.brokers import MemoryBroker
 from effactor.durable import Durable
-from effactor.errors import StoreFailed, Unencodable
+from effactor.errors import StoreFailed
 from effactor.interpreters import Simulation, simulate
 from effactor.testing import crash_sweep
 from effactor.topics import free_publish, free_subscribe, topic
@@ -258,20 +257,6 @@ async def test_a_commit_whose_answer_is_lost_still_sends_everything_once() -> No
 
 
 @simulated
-async def test_a_message_that_cannot_be_stored_is_refused_or_sent_with_a_warning(
-    caplog: pytest.LogCaptureFixture,
-) -> None:
-    lock = threading.Lock()
-    async with ActorSystem(store=BANK) as system:
-        got = await receiver(system)
-        with pytest.raises(Unencodable):
-            await system.ask(SENDER, tells(lock, to=BOB))
-        await system.ask(SENDER, tells(lock))
-    assert got == [lock]
-    assert "it is not stored, so a crash loses it" in caplog.text
-
-
-@simulated
 async def test_a_message_keeps_its_id_conversation_and_headers_in_the_next_process() -> None:
     seen: list[Any] = []
 
@@ -435,17 +420,6 @@ async def test_a_start_is_stored_also_while_the_durable_is_not_open(when: str) -
     async with ActorSystem() as system, Durable(system, BANK, [expire], actors=[Seat]):
         await asyncio.sleep(60)
         assert await system.ask(SEAT, "look") == "expired"
-
-
-@simulated
-async def test_without_a_durable_a_start_is_a_task_and_a_warning(
-    caplog: pytest.LogCaptureFixture,
-) -> None:
-    async with ActorSystem(store=BANK) as system:
-        await system.ask(SEAT, "hold")
-        await asyncio.sleep(60)
-        assert await system.ask(SEAT, "look") == "expired"
-    assert "the run is a task, which is lost with the process" in caplog.text
 
 
 @simulated

@@ -90,7 +90,7 @@ class _SendsOfCall:
         # The seed of the message stays at home, so after a restore such a run has another id.
         return self.sender.system.world.identity()
 
-    def start(self, run: str, call: AnyProgram, as_task: Callable[[], None]) -> None:
+    def start(self, run: str, call: AnyProgram) -> None:
         refuse_in_checkpoint("free_start")
         self._pass_home(partial(free_start, call, id=run))
 

@@ -32,6 +32,9 @@ from effactor_interpreters.hosts.host_lifecycle import ToHost
 from effactor_interpreters.hosts.persistent_sends import SendsFromHost
 from effactor_interpreters.runtime.lifecycle.idle_and_self_stop import policy_of
 from effactor_interpreters.runtime.lifecycle.join import call_when_stopped
+from effactor_interpreters.runtime.persistence.persistent_classes import (
+    check_state_is_not_forgotten,
+)
 from effactor_interpreters.runtime.state.cell_extras import instance_of
 from effactor_interpreters.runtime.state.system_messages import FailureNotice
 from effactor_interpreters.runtime.topics.system_topics import Topics
@@ -272,6 +275,7 @@ class ActorProxy(Actor[Any]):
                 f"spawn: the options of the class {name} cannot be applied, because a function "
                 f"creates the actor on a host; write spawn({name}) or spawn(partial({name}, ...))"
             )
+        check_state_is_not_forgotten(kind)
         if self._check is not None:
             self._check(self)
 

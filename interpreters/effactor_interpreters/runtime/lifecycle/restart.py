@@ -31,6 +31,7 @@ from effactor_interpreters.runtime.lifecycle.start_and_stop import (
     restore,
     run_hook,
     run_last_hook,
+    run_on_started,
     stop_children,
 )
 from effactor_interpreters.runtime.state import replies
@@ -147,7 +148,7 @@ def _begin_instance(cell: Cell, error: BaseException | None) -> Steps[BaseExcept
             yield from cell.own_router.begin()
         if error is not None:
             yield from run_hook(cell, "on_restart", error)
-        yield from run_hook(cell, "on_started")
+        yield from run_on_started(cell)
     except BaseException as failure:
         if is_fatal(cell, failure):
             raise

@@ -16,9 +16,11 @@ from functools import lru_cache
 from hashlib import blake2b
 from io import BytesIO
 from types import BuiltinFunctionType, FunctionType
-from typing import TYPE_CHECKING, Any, Final, final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
 
 from typing_extensions import override
+
+from effactor.actors._actor import Actor
 
 if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.cell import Cell
@@ -32,13 +34,18 @@ _COMPLETE_PICKLERS: Final = frozenset(
 """The packages whose custom pickling methods we trust to include an object's entire state."""
 _LOAD_STATE_ERROR_MARK: Final = "__effactor_of_load_state__"
 """The name of an attribute that marks an exception as raised while loading an actor's state.
-`reset` sets it, and durable runs check it with `is_load_state_error`.
+`ObjectState` sets it, and durable runs check it with `is_load_state_error`.
 """
 
 
 def is_load_state_error(error: object) -> bool:
     """Return whether *error* was raised while loading an actor's stored state."""
     return isinstance(error, Exception) and _LOAD_STATE_ERROR_MARK in vars(error)
+
+
+class _Snapshot(NamedTuple):
+    text: str
+    digest: bytes | None
 
 
 @final
@@ -75,6 +82,41 @@ class ObjectState:
             # Reload the state, as a restart would, so that it shares no objects with any message.
             await self.reset()
             self._digest = _digest_of(await self._saved())
+
+    async def refuse_changes_of_hooks(self) -> None:
+        """Reload a stored state after the hooks of a start, and raise if that undoes a change.
+
+        Rejected: storing the change. The hooks run without the lease, once for each replica, and
+        one that only means to initialize an attribute would erase the state.
+        """
+        cls = type(self._cell.actor)
+        has_hooks = cls.on_started is not Actor.on_started or cls.on_restart is not Actor.on_restart
+        if self.text is None or not has_hooks:
+            return
+        after_hooks = await self._snapshot()
+        await self.reset()
+        reloaded = await self._snapshot()
+        self._digest = reloaded.digest
+        if after_hooks.text == reloaded.text:
+            return
+        # A state may differ at each load, as a timestamp does, and so may the text of an encrypting
+        # codec. So we trust only a comparison that finds two loads equal.
+        await self.reset()
+        again = await self._snapshot()
+        is_other_digest = after_hooks.digest != reloaded.digest == again.digest
+        if again.text != reloaded.text and not is_other_digest:
+            return
+        error = RuntimeError(
+            f"on_started or on_restart of {self._cell.full_path} has changed the saved state, and "
+            "only the changes of a handler are saved; set initial values in __init__, convert an "
+            "old state in load_state, and make other changes in a handler"
+        )
+        vars(error)[_LOAD_STATE_ERROR_MARK] = True
+        raise error
+
+    async def _snapshot(self) -> _Snapshot:
+        state = await self._saved()
+        return _Snapshot(self._values.dumps(state), _digest_of(state))
 
     async def reset(self) -> None:
         """Reload the instance from `text`, which undoes any later changes."""

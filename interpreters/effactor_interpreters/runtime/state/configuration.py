@@ -199,6 +199,9 @@ class StoredState(Protocol):
     async def restore(self) -> object:
         """Give the actor its stored state, if there is one."""
 
+    async def refuse_changes_of_hooks(self) -> None:
+        """Raise if the hooks that followed `restore` have changed a stored state."""
+
     def abandon_lease(self) -> None:
         """Give up the actor's lease, if it has one, without waiting for the store."""
 

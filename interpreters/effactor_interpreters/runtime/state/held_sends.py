@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
 from effactor.programs._step_keys import current_scope
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Generator
+    from collections.abc import Generator
 
     from effactor.actors._envelope import SendOptions
     from effactor.programs._program import Program
@@ -52,11 +52,8 @@ class SendCollector(Protocol):
         """Return the unique part of the id of a run for which the handler has chosen none."""
         ...
 
-    def start(self, run: str, call: Program[Any, Any, Any], as_task: Callable[[], None]) -> None:
-        """Hold back the start of a run until the commit.
-
-        If the system has no `Durable`, we call *as_task* after the commit to start the run.
-        """
+    def start(self, run: str, call: Program[Any, Any, Any]) -> None:
+        """Store the start of a durable run with the commit."""
 
     def set_timer(self, timer: TimerRequest) -> None:
         """Store a timer with the commit, in place of one with the same name."""

@@ -43,13 +43,15 @@ def start_independent(operation: StartIndependent[str], fiber: Fiber[Sender]) ->
         name = name_of(operation.call)
         unique = system.world.identity() if held is None else held.new_run_id(name)
         run_id = f"{name}/{unique}"
+    if held is not None:
+        held.start(run_id, operation.call)
+        return run_id
     # Like a fork, the new run inherits the effect handlers of the program that starts it.
     program = AmongHandlers(in_rounds(operation.call), fiber.effects, fiber.table)
-    begin = partial(_begin if operation.id is None else _begin_once, system, run_id, program)
-    if held is None:
-        begin()
+    if operation.id is None:
+        _begin(system, run_id, program)
     else:
-        held.start(run_id, operation.call, begin)
+        _begin_once(system, run_id, program)
     return run_id
 
 
