@@ -62,6 +62,7 @@ class Gate(Actor[str]):
 @pytest.fixture(autouse=True)
 def small_limits(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(limits, "MAX_CHANNELS_OF_RECEIVER", LIMIT)
+    monkeypatch.setattr(limits, "FAILING_CHANNELS_OF_RECEIVER", 2)
     monkeypatch.setattr(limits, "CLAIMED_AT_ONCE", LIMIT)
     monkeypatch.setattr(limits, "MAX_RECEIVERS_OF_GROUP", 5)
     monkeypatch.setattr(Mailer, "transport", Mailer.transport)  # this restores it afterwards
@@ -169,23 +170,23 @@ async def test_nor_does_its_backlog_that_a_dead_process_has_left(
     assert Mailer.sent["slow model"] == 1 + SENDERS
 
 
-def test_a_receiver_that_is_down_is_tried_by_few_of_its_senders_and_delays_nobody() -> None:
+def test_a_receiver_that_is_down_delays_nobody_and_none_of_its_channels_waits_in_memory() -> None:
     async def scenario() -> None:
-        tried: list[str] = []
         back_at = clock() + 300
 
         async def transport(mail: str) -> None:
             if "down" in mail and clock() < back_at:
-                tried.append(mail)
                 raise ConnectionError
 
         use_transport(transport)
         async with replicas(1) as [system]:
             await send_many(system, "down")
             await check_that_others_proceed(system)
-            await asyncio.sleep(300 + 61)
+            await asyncio.sleep(100)
+            assert in_memory(system) == 0
+            assert await query(system, "SELECT DISTINCT holder FROM effactor_channels") == [("",)]
+            await asyncio.sleep(200 + 61)
             assert len(Mailer.sent) == 1 + SENDERS
-        assert len(set(tried)) <= MOST_IN_MEMORY
 
     in_virtual_time(scenario)
 
@@ -207,7 +208,7 @@ def test_messages_that_wait_for_a_failed_restart_still_count_towards_the_limit(
             for sender in range(SENDERS):
                 await send_from(system, sender, partial(mailer.tell, str(sender)))
                 await asyncio.sleep(1)
-            assert in_memory(system) <= MOST_IN_MEMORY
+            assert in_memory(system) <= MOST_IN_MEMORY + limits.FAILING_CHANNELS_OF_RECEIVER
             await asyncio.sleep(100)
             assert len(Mailer.sent) == SENDERS
 
@@ -215,7 +216,12 @@ def test_messages_that_wait_for_a_failed_restart_still_count_towards_the_limit(
 
 
 @pytest.mark.parametrize(
-    ("error", "mailers"), [(ValueError, ["one"] * 8), (ConnectionError, list("abcdefgh"))]
+    ("error", "mailers"),
+    [
+        (ConnectionError, ["one"] * 8),
+        (ValueError, ["one"] * 8),
+        (ConnectionError, list("abcdefgh")),
+    ],
 )
 def test_channels_that_keep_failing_make_way(error: type[Exception], mailers: list[str]) -> None:
     async def transport(mail: str) -> None:

@@ -29,6 +29,8 @@ class Need(NamedTuple):
         timer: For a timer, whether it rings once or periodically. Otherwise it is empty.
         backlog_of: The channel's receiver, if the channel has had to wait behind others for that
             receiver. It gives these channels a queue of their own. Otherwise it is empty.
+        failures: How many attempts of the channel have failed in a row, as a digit, or empty. It
+            decides the next pause, and keeps the channel out of the queue of healthy channels.
     """
 
     kind: Literal["actor", "address", "virtual", "topic", "program"]
@@ -36,6 +38,7 @@ class Need(NamedTuple):
     class_name: str = ""
     timer: Literal["", "once", "periodic"] = ""
     backlog_of: str = ""
+    failures: str = ""
 
     @classmethod
     def of(cls, text: str) -> Need:
@@ -44,8 +47,15 @@ class Need(NamedTuple):
 
     @property
     def text(self) -> str:
-        """The stored form."""
-        return json.dumps(self)
+        """The stored form. Without failures, it names the same queue in all releases."""
+        return json.dumps(self if self.failures else self[:-1])
+
+    @property
+    def failure_count(self) -> int:
+        return int(self.failures) if re.fullmatch("[1-9]", self.failures) else 0
+
+    def with_failures(self, count: int) -> Need:
+        return self._replace(failures=str(count) if count else "")
 
     @property
     def subject(self) -> str:

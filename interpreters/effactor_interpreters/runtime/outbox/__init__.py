@@ -7,7 +7,8 @@ They are stored in the handler's commit, and delivered afterwards, at least once
 * `channel_delivery`: sends the entries from one sender to one receiver, in order; the pauses
   between attempts, and after how many failures or crashes an entry is set aside; the next tick of
   a periodic timer
-* `limits`: how many channels a process delivers at once, for one receiver and for one class
+* `limits`: how many channels a process delivers at once, for one receiver and for one class; how
+  often it retries a receiver that keeps failing
 * `relay`: the leases of one store's channels; takes over from a process that has died; how long a
   shutdown keeps delivering
 * `relays`: gives each store of a system its relay

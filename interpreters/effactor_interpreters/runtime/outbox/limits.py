@@ -12,6 +12,12 @@ does not apply to our own commits, because their receivers are in memory already
 A claim takes a whole batch, so it can exceed a limit by that much. That keeps claims rare. It also
 lets a backlog go first, because a new channel begins only below the limit.
 
+A channel that has failed twice in a row is *failing*. Such channels form groups of their own, so
+they take no room from healthy senders. A receiver has few places for them, and each failure makes
+their backlog rest. That bounds the load of an outage, however many senders it has. A success causes
+no rest and adds a place, so the backlog drains at full speed when the receiver is back. We never
+guess whether the receiver or the message is at fault: each message gets its first two attempts.
+
 Two kinds of channels do not count:
 
 * A channel whose message the receiver has stashed. The message that ends the stashing might
@@ -21,31 +27,64 @@ Two kinds of channels do not count:
 
 Rejected: one limit for the whole relay, or for each `Need`. A slow receiver fills it, and then
 holds up all others, or all others of its class.
+
+Rejected: letting a failed channel keep its place during its pause. That bounds the load too, but a
+hundred messages that always fail then shut out all other senders.
 """
 
 from __future__ import annotations
 
+from itertools import takewhile
 from typing import TYPE_CHECKING, Final, NamedTuple, final
 
 from effactor.topics._broker import BrokerBackend
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from effactor_interpreters.storage.needs import Need
     from effactor_interpreters.storage.outbox import HeldChannel
 
 CLAIMED_AT_ONCE: Final = 100
 MAX_CHANNELS_OF_RECEIVER: Final = 100
 MAX_RECEIVERS_OF_GROUP: Final = 1000
+FAILING_CHANNELS_OF_RECEIVER: Final = 10
+"""The places that a receiver has for failing channels, until one of them succeeds."""
+FAILURES_PER_SECOND: Final = 10
+"""How often the failing channels of one receiver may fail again, on average, in one process."""
+
+_FAILING_AFTER: Final = 2  # failures in a row
+_FORGET_PACE_AFTER: Final = 60.0  # seconds
+
+
+def is_for_broker_in_memory(need: Need) -> bool:
+    return need.kind == "topic" and need.name == BrokerBackend.messaging_system
+
+
+def is_failing(need: Need) -> bool:
+    """Return whether the channels with this *need* share their receiver's places for retries."""
+    if need.timer or is_for_broker_in_memory(need):
+        return False
+    return need.failure_count >= _FAILING_AFTER
 
 
 class _Group(NamedTuple):
     kind: str
     virtual_class: str
     is_of_timers: bool
+    is_failing: bool
 
     @classmethod
     def of(cls, need: Need) -> _Group:
-        return cls(need.kind, need.name if need.kind == "virtual" else "", bool(need.timer))
+        virtual_class = need.name if need.kind == "virtual" else ""
+        return cls(need.kind, virtual_class, bool(need.timer), is_failing(need))
+
+
+class _Pace(NamedTuple):
+    """How many failing channels of one receiver we may deliver at once, and from when."""
+
+    places: int
+    rests_until: float
 
 
 def _receiver_of(need: Need, channel: HeldChannel) -> str:
@@ -61,8 +100,10 @@ def _key_of(channel: HeldChannel) -> str:
 class DeliveryLimits:
     """Counts the channels that a relay is delivering, by group and by receiver."""
 
-    def __init__(self) -> None:
+    def __init__(self, clock: Callable[[], float]) -> None:
+        self._clock = clock
         self._groups: dict[_Group, dict[str, set[str]]] = {}
+        self._paces: dict[tuple[_Group, str], _Pace] = {}  # the least recently changed first
 
     def _receivers(self, need: Need) -> dict[str, set[str]]:
         return self._groups.get(_Group.of(need), {})
@@ -70,10 +111,24 @@ class DeliveryLimits:
     def _count(self, need: Need, receiver: str) -> int:
         return len(self._receivers(need).get(receiver, ()))
 
+    def _pace(self, need: Need, receiver: str) -> _Pace:
+        first_pace = _Pace(FAILING_CHANNELS_OF_RECEIVER, self._clock())
+        return self._paces.get((_Group.of(need), receiver), first_pace)
+
+    def _rest(self, need: Need, receiver: str) -> float:
+        return max(0.0, round(self._pace(need, receiver).rests_until - self._clock(), 6))
+
+    def _free_places(self, need: Need, receiver: str) -> int:
+        return self._pace(need, receiver).places - self._count(need, receiver)
+
+    def _has_room_for_batch(self, need: Need, receiver: str) -> bool:
+        """Return whether half of the places for failing channels are free. It keeps claims rare."""
+        return self._free_places(need, receiver) >= self._count(need, receiver)
+
     def add(self, need: Need, channel: HeldChannel) -> None:
         """Count a channel whose delivery begins."""
-        if need.kind == "topic" and need.name == BrokerBackend.messaging_system:
-            return  # the broker is in memory
+        if is_for_broker_in_memory(need):
+            return
         receivers = self._groups.setdefault(_Group.of(need), {})
         receivers.setdefault(_receiver_of(need, channel), set()).add(_key_of(channel))
 
@@ -85,22 +140,55 @@ class DeliveryLimits:
         if _key_of(channel) not in channels:
             return False
         channels.remove(_key_of(channel))
+        if not channels:
+            del receivers[receiver]
+        if is_failing(need):
+            return self._has_room_for_batch(need, receiver)
         if channels:
             return len(channels) == MAX_CHANNELS_OF_RECEIVER
-        del receivers[receiver]
         return len(receivers) == MAX_RECEIVERS_OF_GROUP - 1
+
+    def on_attempt_ended(self, need: Need, receiver: str, *, has_failed: bool) -> None:
+        """Slow down the failing channels of a receiver after a failure, or else speed them up."""
+        if not is_failing(need):
+            return
+        now = self._clock()
+        pace = self._pace(need, receiver)
+        rests_until = max(pace.rests_until, now)
+        if has_failed:
+            pace = _Pace(FAILING_CHANNELS_OF_RECEIVER, rests_until + 1 / FAILURES_PER_SECOND)
+        else:
+            pace = _Pace(min(pace.places + 1, MAX_CHANNELS_OF_RECEIVER), rests_until)
+        paces = self._paces
+        paces.pop((_Group.of(need), receiver), None)
+        paces[_Group.of(need), receiver] = pace
+        old = takewhile(lambda each: paces[each].rests_until + _FORGET_PACE_AFTER < now, paces)
+        for key in list(old):
+            del paces[key]
 
     def may_begin(self, need: Need, channel: HeldChannel) -> bool:
         """Return whether we deliver a channel that we hold, or else move it to its backlog."""
         if need.backlog_of or need.timer:
             return True
+        if is_failing(need):
+            # Each recent failure still takes a place. So a few senders need no backlog.
+            recent_failures = self._rest(need, channel.receiver) * FAILURES_PER_SECOND
+            return self._free_places(need, channel.receiver) > recent_failures
         return self._count(need, channel.receiver) < MAX_CHANNELS_OF_RECEIVER
 
-    def may_claim(self, need: Need) -> bool:
-        """Return whether there is room for more channels with this *need*."""
-        if need.backlog_of in self._receivers(need):
-            return not self.is_receiver_full(need, need.backlog_of)
-        return not self.is_group_full(need)
+    def rest_of(self, need: Need) -> float:
+        """Return for how many more seconds we claim no channel with this *need*."""
+        return self._rest(need, need.backlog_of)
+
+    def claim_size(self, need: Need) -> int:
+        """Return how many more channels with this *need* there is room for in one claim."""
+        receiver = need.backlog_of
+        if receiver not in self._receivers(need) and self.is_group_full(need):
+            return 0
+        if receiver and is_failing(need):
+            has_room = self._has_room_for_batch(need, receiver)
+            return self._free_places(need, receiver) if has_room else 0
+        return 0 if self.is_receiver_full(need, receiver) else CLAIMED_AT_ONCE
 
     def is_receiver_full(self, need: Need, receiver: str) -> bool:
         """Return whether a backlog of this receiver would have to wait."""
