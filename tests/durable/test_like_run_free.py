@@ -103,20 +103,6 @@ async def test_a_timeout_of_zero_fires_for_a_step_that_waits() -> None:
         await life(free_call(asyncio.sleep, 1).timeout(0))
 
 
-def add_fee(amounts: list[int]) -> None:
-    amounts.append(2)
-
-
-def test_a_step_that_changes_its_arguments_is_logged(caplog: pytest.LogCaptureFixture) -> None:
-    @simulated
-    async def run() -> None:
-        await life(free_call(sum, [1]).then(free_call(add_fee, [1])))
-
-    run()
-    assert "`call add_fee([1])` have changed during that step" in caplog.text
-    assert "sum" not in caplog.text
-
-
 async def raise_at_cancellation() -> None:
     try:
         await asyncio.sleep(5)

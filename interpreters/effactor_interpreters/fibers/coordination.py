@@ -36,6 +36,8 @@ from effactor_interpreters.fibers.cleanups import next_moment
 from effactor_interpreters.fibers.exception_notes import LOG
 from effactor_interpreters.fibers.limits import Limits
 from effactor_interpreters.fibers.outcomes import Marker, OperationFailed
+from effactor_interpreters.fibers.parallel import outermost_race
+from effactor_interpreters.fibers.signal_order import HeldSignal, SignalOrder
 from effactor_interpreters.fibers.signal_types import check_signal_type, convert_signal_value
 
 if TYPE_CHECKING:
@@ -127,6 +129,11 @@ class Contents:
     def awaited_signals(self) -> list[str]:
         """Return the names of the signals that some fiber is waiting for."""
         return [name for name, state in self._signals.items() if state.getters]
+
+    def has_signal_before(self, serial: int) -> bool:
+        """Return whether a signal that nobody has taken is older than the signal *serial*."""
+        queues = (state.items for state in self._signals.values())
+        return any(items and items[0].serial < serial for items in queues)
 
     def forget_waiters_of(self, owner: object) -> None:
         """Remove all waiting fibers that belong to a crashed actor or run.
@@ -263,16 +270,25 @@ def receive_signal(operation: Signal[Any], fiber: Fiber) -> Any:
     check_signal_type(operation)
     queue = fiber.owner.coordination.signals(operation.name)
     rules: QueueState[WaitInLine] = fiber.owner.coordination.of(queue)
-    while rules.items:
-        value = value_of_signal(operation, rules.take().item)
-        if value is not WRONG_SIGNAL_TYPE:
-            settle(rules)
-            return value
 
     def give_back(entry: QueueEntry) -> None:
         # `rules` is gone if this was the last value and the last waiter, so look it up again.
         current: QueueState[WaitInLine] = fiber.owner.coordination.of(queue)
         _undo(current, current.give_back, entry)
+
+    def held_back(entry: QueueEntry, value: object) -> HeldSignal | None:
+        """Return the wait in which the fiber must first let older signals decide its race."""
+        race = outermost_race(fiber)
+        if race is None:
+            return None
+        if race.signal_order is None:
+            race.signal_order = SignalOrder(race)
+        is_oldest = not fiber.owner.coordination.has_signal_before(entry.serial)
+        if is_oldest and race.signal_order.admits(fiber):
+            return None
+        held = HeldSignal(fiber, describe(), value, partial(give_back, entry))
+        race.signal_order.hold(entry.serial, held)
+        return held
 
     def serve(entry: QueueEntry) -> None:
         value = value_of_signal(operation, entry.item)
@@ -281,11 +297,21 @@ def receive_signal(operation: Signal[Any], fiber: Fiber) -> Any:
         if value is WRONG_SIGNAL_TYPE:
             rules.getters[wait] = None
             rules.getters.move_to_end(wait, last=False)
+        elif fiber.pending is wait and (held := held_back(entry, value)):
+            fiber.pending = held
         else:
             fiber.resume(value, partial(give_back, entry))
 
     def describe() -> str:
         return f"the {queue._describe()}"
+
+    while rules.items:
+        entry = rules.take()
+        value = value_of_signal(operation, entry.item)
+        if value is not WRONG_SIGNAL_TYPE:
+            settle(rules)
+            held = held_back(entry, value)
+            return value if held is None else fiber.wait(held)
 
     wait = WaitInLine(fiber, QueueGet(queue), rules, describe, serve)
     return wait.begin(rules.getters)

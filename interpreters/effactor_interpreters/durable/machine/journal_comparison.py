@@ -161,6 +161,7 @@ class ReactionRecorder:
             was_held=stored.was_held,
             continued_at=stored.continued_at,
             renews_key=stored.renews_key,
+            has_changed_arguments=stored.has_changed_arguments,
         )
 
     def forget_journal(self) -> None:

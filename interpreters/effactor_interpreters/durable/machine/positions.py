@@ -19,10 +19,12 @@ from typing import TYPE_CHECKING, Any, Final, final
 from effactor._internal.quoting import class_of
 from effactor.programs._program import Block, FlatMap, Pure
 from effactor_interpreters.durable.machine.python_cleanup import (
+    EarlyCleanup,
     cleanup_step_of_function,
     cleanup_step_of_helpers,
 )
 from effactor_interpreters.durable.records.events import comes_before
+from effactor_interpreters.durable.records.formats import FIRST_FORMAT
 from effactor_interpreters.fibers.durable_branches import DurableGroup
 from effactor_interpreters.fibers.outcomes import WorkflowRefused
 from effactor_interpreters.fibers.synchronous import VirtualOwner
@@ -33,7 +35,7 @@ if TYPE_CHECKING:
 
     from effactor.programs._program import Program
     from effactor_interpreters.durable.machine.key_numbers import KeyCounter, KeyPosition
-    from effactor_interpreters.durable.machine.python_cleanup import CleanupStep
+    from effactor_interpreters.durable.machine.python_cleanup import RefusedCleanup
     from effactor_interpreters.durable.machine.requests import Requests
     from effactor_interpreters.durable.performing.run_steps import StartRun
     from effactor_interpreters.fibers.durable_branches import DurableBranch, ErrorGuard
@@ -158,15 +160,20 @@ class NumberedBranch:
         self._owner.check_start(self, start)
 
     def check_block(self, function: Callable[..., object]) -> None:
-        """Raise `WorkflowRefused` if *function* has a step in `finally` or a similar clause."""
-        _refuse(cleanup_step_of_function(function))
+        """Raise `WorkflowRefused` if *function* has a cleanup that `python_cleanup` finds."""
+        self._refuse(cleanup_step_of_function(function))
 
     def check_helpers(self, block: GeneratorType[Any, Any, Any]) -> None:
-        """Raise `WorkflowRefused` if a helper has a step in `finally` or a similar clause.
+        """Raise `WorkflowRefused` if a helper has a cleanup that `python_cleanup` finds.
 
         The helpers are the plain generators that *block* is running with `yield from`.
         """
-        _refuse(cleanup_step_of_helpers(block))
+        self._refuse(cleanup_step_of_helpers(block))
+
+    def _refuse(self, cleanup: RefusedCleanup | None) -> None:
+        is_allowed = isinstance(cleanup, EarlyCleanup) and self._owner.format == FIRST_FORMAT
+        if cleanup is not None and not is_allowed:
+            raise WorkflowRefused(cleanup.refusal, has_line=True)
 
     def on_never_started(self, program: Program[Any, Any, Any]) -> None:
         """Called when this fork is interrupted before it has started to run."""
@@ -177,11 +184,6 @@ def _path_of_branch(parent: str, index: int) -> str:
     if len(parent) > _LONGEST_PATH:
         parent = blake2b(parent.encode(), digest_size=_PATH_DIGEST_BYTES).hexdigest()
     return f"{parent}.{index}."
-
-
-def _refuse(step: CleanupStep | None) -> None:
-    if step is not None:
-        raise WorkflowRefused(step.refusal, has_line=True)
 
 
 def may_be_concurrent(earlier: str, later: str, forks: Container[str]) -> bool:

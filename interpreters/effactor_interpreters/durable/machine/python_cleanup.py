@@ -1,8 +1,12 @@
-"""Find steps in `finally` and catch-all `except` clauses, which a durable run refuses.
+"""Find cleanups that are written in Python's own way, which a durable run refuses.
 
 No step may be in `finally`, or in an `except` that catches every exception and raises again. A
 cancellation would cut the step off. The step would also run after a bug, and fixed code would then
 no longer fit the journal.
+
+No `with` block, and no call in `finally`, may be around a step. Python runs both when we close the
+generator of a run that leaves memory, and again in each replay. That can happen at any step: at a
+wait after a second, and at a call when the worker shuts down or another branch gets stuck.
 
 We inspect the do-block's syntax tree, so even a test of the happy path shows the refusal. A plain
 generator that a block delegates to is checked at its first `yield from`. Where there is no source,
@@ -13,19 +17,21 @@ Rejected:
 * Making such steps safe. Whether an outer `except` matches is known only after the step has run.
 * Asking `sys.exception()` at each step. That would refuse the refund after the charge was made.
 * Refusing each `except` that raises. `except Declined: release; raise` handles an expected error.
+* Never closing the generators. The garbage collector would close them, or they would leak.
 """
 
 from __future__ import annotations
 
 import ast
 import builtins
+import contextlib
 import dis
 import inspect
 import linecache
-from contextlib import suppress
-from functools import lru_cache, partial
+from contextlib import nullcontext, suppress
+from functools import lru_cache, partial, reduce
 from types import FunctionType, GeneratorType, MethodType, ModuleType
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, Self, cast, final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, Self, TypeAlias, cast, final
 
 from typing_extensions import override
 
@@ -55,6 +61,13 @@ _EXCEPT_ALL: Final = "an `except` that takes every exception and raises again"
 _USE_RETRY: Final = (
     "to wait and try again, write `step.retry(exponential(1), on=ConnectionError)`, or name the "
     "expected classes in the `except`"
+)
+# The context managers that do nothing when their generator is closed.
+_WITHOUT_CLEANUP: Final = (suppress, nullcontext)
+# The functions that a `finally` clause may call, because they only compute a value.
+_WITHOUT_EFFECT: Final = (
+    *(bool, dict, float, int, list, set, str, tuple),
+    *(abs, isinstance, len, max, min, repr, round, sorted, sum),
 )
 _CACHED_FILES: Final = 64
 # How deep we follow calls of helper do-blocks. We need a limit because they may be recursive.
@@ -87,9 +100,38 @@ class CleanupStep(NamedTuple):
         )
 
 
+class EarlyCleanup(NamedTuple):
+    """Plain code that Python would run if the run left memory at a step of this do-block.
+
+    Attributes:
+        block: The name of the do-block's function.
+        file: Its source file.
+        line: The line of the `with` statement or the call.
+        what: A description of that code.
+    """
+
+    block: str
+    file: str
+    line: int
+    what: str
+
+    @property
+    def refusal(self) -> str:
+        """Why a durable run refuses the code, and what to write instead."""
+        return (
+            f"line {self.line} of {self.file} has {self.what} around a step, so Python would clean "
+            "up whenever the run leaves memory, although the run continues; acquire and release in "
+            "steps, with `bracket(acquire, use, release)` or `work().ensure(free_call(release))`, "
+            "or move that code into the function of one step"
+        )
+
+
+RefusedCleanup: TypeAlias = CleanupStep | EarlyCleanup
+
+
 @final
 class RefusedBlock(RunStuck):
-    """The error for a do-block that would make every run stuck.
+    """The error for a do-block that would make every new run stuck.
 
     Here, `id` holds the name of the do-block's function instead of a run id.
     """
@@ -138,15 +180,15 @@ class _Generator(NamedTuple):
 
 
 # The cache key includes the file name, because code objects from different files can compare equal.
-_CLEANUP_STEP_CACHE: Final[dict[tuple[str, CodeType], CleanupStep | None]] = {}
-"""Caches the cleanup step (or None) that we found in each function that has a `try`.
+_CLEANUP_CACHE: Final[dict[tuple[str, CodeType], RefusedCleanup | None]] = {}
+"""Caches the refused cleanup (or None) that we found in each function that has a `try` or `with`.
 
 We must not read a source file again later, because a deployment may have replaced it.
 """
 
 
-def cleanup_step_of_function(function: Any) -> CleanupStep | None:
-    """Return the function's first step in a `finally` or catch-all `except` clause, if any."""
+def cleanup_step_of_function(function: Any) -> RefusedCleanup | None:
+    """Return the function's first `CleanupStep`, or else its first `EarlyCleanup`, or None."""
     function = _unwrapped(function)
     if class_of(function) is not FunctionType or not _has_try(function.__code__):
         return None
@@ -160,20 +202,22 @@ def _unwrapped(function: Any) -> Any:
     return function
 
 
-def cleanup_step_of_helpers(block: GeneratorType[Any, Any, Any]) -> CleanupStep | None:
-    """Search the generators that *block* is running with `yield from` for a forbidden step.
+def cleanup_step_of_helpers(block: GeneratorType[Any, Any, Any]) -> RefusedCleanup | None:
+    """Search the generators that *block* is running with `yield from`.
 
-    Return the first step in a `finally` or catch-all `except` clause, or None.
+    Return their first `CleanupStep`, or else their first `EarlyCleanup`, or None.
     """
+    early_cleanup = None
     helper: Any = block.gi_yieldfrom
     while class_of(helper) is GeneratorType and helper.gi_frame is not None:
         if _has_try(helper.gi_code):
             frame = helper.gi_frame
             step = _first_cleanup_step(_Generator(helper.gi_code, frame.f_globals, frame.f_locals))
-            if step is not None:
+            if isinstance(step, CleanupStep):
                 return step
+            early_cleanup = early_cleanup or step
         helper = helper.gi_yieldfrom
-    return None
+    return early_cleanup
 
 
 def files_without_source(workflows: Iterable[Callable[..., object]]) -> list[str]:
@@ -186,8 +230,8 @@ def files_without_source(workflows: Iterable[Callable[..., object]]) -> list[str
     return [file for file, variables in files.items() if not linecache.getlines(file, variables)]
 
 
-def cleanup_steps_from(workflows: Iterable[Callable[..., object]]) -> list[CleanupStep]:
-    """Find the forbidden steps in *workflows*, and recursively in the generators they mention."""
+def cleanup_steps_from(workflows: Iterable[Callable[..., object]]) -> list[RefusedCleanup]:
+    """Find the refused cleanups in *workflows*, and recursively in the generators they mention."""
     found = dict.fromkeys(workflows)
     unvisited = list(found)
     while unvisited:
@@ -220,7 +264,7 @@ def _generator_function_of(value: Any) -> Callable[..., object] | None:
 
 
 def _has_try(code: CodeType) -> bool:
-    """Return whether *code* is user code that may contain a `try`.
+    """Return whether *code* is user code that may contain a `try` or a `with`.
 
     This check is cheap, and lets us skip parsing for most do-blocks.
     """
@@ -230,11 +274,115 @@ def _has_try(code: CodeType) -> bool:
 # ------------------------------------------------------------ the syntax tree
 
 
-def _first_cleanup_step(generator: _Generator) -> CleanupStep | None:
+def _first_cleanup_step(generator: _Generator) -> RefusedCleanup | None:
     key = generator.code.co_filename, generator.code
-    if key not in _CLEANUP_STEP_CACHE:
-        _CLEANUP_STEP_CACHE[key] = next(_cleanup_steps(generator), None)
-    return _CLEANUP_STEP_CACHE[key]
+    if key not in _CLEANUP_CACHE:
+        step = next(_cleanup_steps(generator), None)
+        _CLEANUP_CACHE[key] = step or next(_early_cleanups(generator), None)
+    return _CLEANUP_CACHE[key]
+
+
+def _early_cleanups(generator: _Generator) -> Iterator[EarlyCleanup]:
+    code = generator.code
+    found = partial(EarlyCleanup, code.co_name, code.co_filename)
+    for statement in _nodes_of(_body_of(generator)):
+        if isinstance(statement, ast.With):
+            for number, item in enumerate(statement.items, 1):
+                inside = [*statement.items[number:], *statement.body]
+                if _may_clean_up(generator, item.context_expr) and _has_step(generator, inside):
+                    yield found(item.context_expr.lineno, "a `with` block")
+        elif isinstance(statement, ast.Try | ast.TryStar):
+            # Closing a generator raises `GeneratorExit`, which only the first matching clause gets.
+            handlers = [each for each in statement.handlers if _catches_close(generator, each)]
+            if handlers and _has_step(generator, statement.body):
+                for call in _calls_with_effect(generator, handlers[0].body):
+                    yield found(call.lineno, "a call in an `except` that takes `GeneratorExit`")
+            if _has_step(generator, [*statement.body, *statement.handlers, *statement.orelse]):
+                for call in _calls_with_effect(generator, statement.finalbody):
+                    yield found(call.lineno, "a call in `finally`")
+
+
+def _has_step(generator: _Generator, statements: Sequence[ast.AST]) -> bool:
+    # Ignore a plain `yield`, with which a generator of data hands out an item.
+    programs = (node.value for node in _nodes_of(statements) if isinstance(node, ast.YieldFrom))
+    return not all(_step_free_calls_in(generator, program) for program in programs)
+
+
+def _catches_close(generator: _Generator, handler: ast.ExceptHandler) -> bool:
+    if handler.type is None:
+        return True
+    classes = _classes_in(generator, handler.type)
+    return any(cls is BaseException or cls is GeneratorExit for cls in classes)
+
+
+def _calls_with_effect(generator: _Generator, clause: Sequence[ast.stmt]) -> list[ast.Call]:
+    """List the calls in *clause*, except for those that only make a program, error or value."""
+    nodes = list(_nodes_of(clause))
+    owners = [node for node in nodes if isinstance(node, ast.Yield | ast.YieldFrom | ast.Raise)]
+    operands = set(_nodes_of(owners))
+    calls = [node for node in nodes if isinstance(node, ast.Call) and node not in operands]
+    return [
+        call
+        for call in calls
+        if not any(_called_by(generator, call) is each for each in _WITHOUT_EFFECT)
+    ]
+
+
+def _may_clean_up(generator: _Generator, manager: ast.expr, depth: int = _DEEPEST_HELPER) -> bool:
+    """Return False only if the expression *manager* is certainly a `suppress` or `nullcontext`."""
+    if not depth:
+        return True
+    sources: list[ast.expr]
+    if isinstance(manager, ast.IfExp):
+        sources = [manager.body, manager.orelse]
+    elif isinstance(manager, ast.Name) and manager.id in generator.code.co_varnames:
+        sources = _values_assigned_to(generator, manager.id)
+    elif isinstance(manager, ast.Call):
+        called = _value_with_imports(generator, manager.func)
+        if class_of(called) is not FunctionType:
+            return not any(called is cls for cls in _WITHOUT_CLEANUP)
+        generator = _Generator.of_function(called)
+        is_plain = not generator.code.co_flags & inspect.CO_GENERATOR
+        sources = _programs_in(generator.code, _body_of(generator)) if is_plain else []
+    else:
+        return class_of(generator.value_of(_dotted_name(manager))) not in _WITHOUT_CLEANUP
+    return not sources or any(_may_clean_up(generator, each, depth - 1) for each in sources)
+
+
+def _values_assigned_to(generator: _Generator, variable: str) -> list[ast.expr]:
+    """List what a local variable is assigned, or nothing if it also gets values in another way."""
+    if variable in _parameters_of(generator.code):
+        return []
+    nodes = list(_nodes_of(_body_of(generator)))
+    values: dict[ast.AST, ast.expr] = {}
+    for node in nodes:
+        if isinstance(node, ast.Assign):
+            values |= dict.fromkeys(node.targets, node.value)
+        elif isinstance(node, ast.AnnAssign) and node.value is not None:
+            values[node.target] = node.value
+    names = [node for node in nodes if isinstance(node, ast.Name) and node.id == variable]
+    targets = [name for name in names if isinstance(name.ctx, ast.Store)]
+    return [values[name] for name in targets] if values.keys() >= set(targets) else []
+
+
+def _parameters_of(code: CodeType) -> Sequence[str]:
+    return code.co_varnames[: code.co_argcount + code.co_kwonlyargcount]
+
+
+def _value_with_imports(generator: _Generator, expression: ast.expr) -> object:
+    """Like `_Generator.value_of`, but also resolve what the function imports from `contextlib`."""
+    imported: dict[str, object] = {}
+    for node in _nodes_of(_body_of(generator)):
+        if isinstance(node, ast.ImportFrom) and node.module == "contextlib":
+            for alias in node.names:
+                imported[alias.asname or alias.name] = getattr(contextlib, alias.name, None)
+        elif isinstance(node, ast.Import):
+            aliases = [alias for alias in node.names if alias.name == "contextlib"]
+            imported |= {alias.asname or alias.name: contextlib for alias in aliases}
+    name = _dotted_name(expression)
+    if name and name[0] in imported:
+        return reduce(lambda owner, part: getattr(owner, part, None), name[1:], imported[name[0]])
+    return generator.value_of(name)
 
 
 def _cleanup_steps(generator: _Generator) -> Iterator[CleanupStep]:

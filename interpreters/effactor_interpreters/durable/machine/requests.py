@@ -11,6 +11,7 @@ Invariants:
   timeout.
 * A step that cannot be stored is refused before it gets a position. The program cannot catch that.
 * A tell that has started cannot be interrupted, because `run_free` would already have delivered it.
+* Of the signals that a race's branches can receive at one event, the oldest is received first.
 """
 
 from __future__ import annotations
@@ -18,7 +19,6 @@ from __future__ import annotations
 import logging
 from collections import deque
 from collections.abc import Reversible
-from contextlib import suppress
 from datetime import UTC, datetime
 from functools import partial
 from itertools import chain, islice
@@ -74,6 +74,7 @@ from effactor_interpreters.fibers.attempts import begin_step
 from effactor_interpreters.fibers.coordination import WRONG_SIGNAL_TYPE
 from effactor_interpreters.fibers.discarded_programs import text_of_program
 from effactor_interpreters.fibers.outcomes import SUSPENDED, WorkflowRefused
+from effactor_interpreters.fibers.parallel import outermost_race
 from effactor_interpreters.fibers.signal_types import check_signal_type
 from effactor_interpreters.runtime.system.operations import log_line
 from effactor_interpreters.storage.values import is_same_digest
@@ -94,6 +95,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.fibers.durable_branches import ErrorGuard
     from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.fibers.own_interpreters import Request
+    from effactor_interpreters.fibers.parallel import BranchGroup
 
 _INSTEAD: Final = (
     "what it returns would not survive a crash; ask a virtual actor, virtual(Class, id), or an "
@@ -177,6 +179,9 @@ class Requests:
         self._waiters: dict[str, dict[str, None]] = {}
         # The signals that the program has not received yet, by signal name.
         self._unread: dict[str, deque[JournalEvent]] = {}
+        self._has_deferred = False  # whether a wait may have left a signal to `deliver_deferred`
+        # The races in which a branch has got one of several signals since all branches last waited.
+        self._served_races: set[BranchGroup] = set()
         self._signal_values = SignalValues(run.run, recorder, programs.values)
         self._new_steps: dict[str, DurableStep] = {}
         self._cancelled_steps: list[str] = []
@@ -207,6 +212,9 @@ class Requests:
     def _is_in_flight(self, position: str) -> bool:
         return position in self._open or position in self._stopping
 
+    def _step_in_flight(self, position: str) -> _OpenRequest:
+        return self._open.get(position) or self._stopping[position]
+
     def close(self) -> None:
         """Drop the unstarted steps and the cancelled steps, because the program is abandoned."""
         self._new_steps.clear()
@@ -222,13 +230,13 @@ class Requests:
         return position in self._open and self._open[position].entry.kind == "step"
 
     def step_at(self, position: str) -> DurableStep:
-        step = self._open[position].step
+        step = self._step_in_flight(position).step
         assert step is not None
         return step
 
     def fiber_at(self, position: str) -> Fiber:
         """Return the fiber that is waiting for the step at *position*."""
-        fiber = self._open[position].request._fiber
+        fiber = self._step_in_flight(position).request._fiber
         assert fiber is not None
         return fiber
 
@@ -314,10 +322,8 @@ class Requests:
         # During a replay, the step is still in `_new_steps` although it already has an outcome.
         # Remove the step, so that the engine does not perform it again.
         self._new_steps.pop(position, None)
-        request, entry, step, shared_key, arguments = self._open.pop(position)
+        request, _, step, shared_key, _ = self._open.pop(position)
         assert step is not None
-        if not self._run.is_quiet():
-            self._report_changed_arguments(arguments, entry)
         if shared_key is not None:
             shared_key.is_kept |= not has_returned(step, outcome)
             shared_key.has_succeeded = isinstance(outcome, Succeeded) and not shared_key.is_kept
@@ -375,60 +381,104 @@ class Requests:
         # are reused after the run restarts with `Again`.
         return f"{self._run.run}/{label_of(self.seed)}/{position}"
 
-    def _report_changed_arguments(self, arguments: object, entry: JournalEntry) -> None:
-        """Log an error if the step has mutated its arguments, which a replay would not reproduce.
+    def changed_digest(self, position: str) -> str | None:
+        """Hash the arguments of the open or stopping step, if they have changed since it began.
 
-        We do not stop the run, because the step has already had its effect.
+        Return None if they are unchanged, and "" if they can no longer be stored.
         """
+        waiting = self._step_in_flight(position)
         # Skip the cost of hashing the arguments a second time if they cannot have changed.
-        if is_immutable(arguments):
-            return
-        with suppress(Unencodable):
-            if is_same_digest(entry.digest, self._values.strict_digest(arguments)):
-                return
-        text = (
-            "the arguments of `%s` have changed during that step of the run %s; a replay does not "
-            "see such a change, and may act differently; return the new value, or change a copy"
-        )
-        LOG.error(text, entry.text, quoted(self._run.run))
+        if is_immutable(waiting.arguments):
+            return None
+        try:
+            with self._values.naming_shared():
+                digest = self._values.strict_digest(waiting.arguments)
+        except Unencodable:
+            return ""
+        return None if is_same_digest(waiting.entry.digest, digest) else digest
 
     def add_signal(self, signal: JournalEvent) -> None:
         """Deliver *signal* to its oldest waiter, or buffer it if nothing is waiting for it."""
         self._unread.setdefault(signal.key, deque()).append(signal)
-        self._deliver(signal.key)
+        if signal.key in self._waiters:
+            self._deliver_next(signal.key)
 
-    def _deliver(self, name: str) -> None:
-        while name in self._unread and name in self._waiters:
-            signal = self._unread[name][0]
-            position = next(iter(self._waiters[name]))
-            request = self._open[position].request
-            shared_key = self._open[position].shared_key
-            wait = request.operation
-            is_quiet = self._run.is_quiet()
-            try:
-                value = self._signal_values.value_for(wait, position, signal, is_quiet=is_quiet)
-            except UnusableSignal as error:
-                # Mark the run as stuck. If we raised the error inside the program instead, the bad
-                # signal would look like a bug in the program.
-                self.unusable_signal = signal
-                self._run.refuse(str(error))
+    def _deliver_to_new_wait(self, name: str, fiber: Fiber) -> None:
+        while name in self._unread:
+            if self._must_defer(name, fiber):
+                self._has_deferred = True
                 return
-            self._unread[name].popleft()
-            if not is_reserved(name):
-                self.last_read_signal = signal
-            if not self._unread[name]:
-                del self._unread[name]
-            if value is not WRONG_SIGNAL_TYPE:
-                self._recorder.found.received[position] = signal.number
-                if name.startswith(EXIT_SIGNAL):
-                    outcome = cast("Exit[Any, Any] | None", value)
-                    value = self._run.on_child_ended(self.fiber_at(position), signal, outcome)
-                elif self._trace is not None and not is_reserved(name):
-                    self._trace.on_signal_received(position, signal)
-                if shared_key is not None:
-                    shared_key.has_succeeded = True
-                self._close_wait(position, name).answer(value)
+            if self._deliver_next(name):
                 return
+
+    def _must_defer(self, name: str, fiber: Fiber) -> bool:
+        """Return whether a new wait must leave its signal to `deliver_deferred`.
+
+        The oldest signal wins a race. But the branches start one after the other, so another branch
+        may be about to wait for an older signal, or be about to win with one.
+        """
+        if self.format == FIRST_FORMAT or is_reserved(name):
+            return False
+        if len(self._waiters[name]) > 1:
+            return True  # an earlier wait for this name was deferred
+        race = outermost_race(fiber)
+        if race is None:
+            return False
+        if race in self._served_races:
+            return True
+        heads = [queue[0] for key, queue in self._unread.items() if not is_reserved(key)]
+        if min(heads).key != name:
+            return True
+        if len(heads) > 1:
+            self._served_races.add(race)
+        return False
+
+    def deliver_deferred(self) -> bool:
+        """Deliver the oldest signal that a wait was denied. Return False if there is none.
+
+        Call this only while all branches wait.
+        """
+        self._served_races.clear()
+        if not self._has_deferred:
+            return False
+        awaited = [queue[0] for name, queue in self._unread.items() if name in self._waiters]
+        self._has_deferred = bool(awaited)
+        if awaited:
+            self._deliver_next(min(awaited).key)
+        return bool(awaited)
+
+    def _deliver_next(self, name: str) -> bool:
+        """Offer the oldest signal of *name* to its oldest waiter. Return False to offer another."""
+        signal = self._unread[name][0]
+        position = next(iter(self._waiters[name]))
+        request = self._open[position].request
+        shared_key = self._open[position].shared_key
+        wait = request.operation
+        is_quiet = self._run.is_quiet()
+        try:
+            value = self._signal_values.value_for(wait, position, signal, is_quiet=is_quiet)
+        except UnusableSignal as error:
+            # Mark the run as stuck. If we raised the error inside the program instead, the bad
+            # signal would look like a bug in the program.
+            self.unusable_signal = signal
+            self._run.refuse(str(error))
+            return True
+        self._unread[name].popleft()
+        if not is_reserved(name):
+            self.last_read_signal = signal
+        if not self._unread[name]:
+            del self._unread[name]
+        if value is not WRONG_SIGNAL_TYPE:
+            self._recorder.found.received[position] = signal.number
+            if name.startswith(EXIT_SIGNAL):
+                outcome = cast("Exit[Any, Any] | None", value)
+                value = self._run.on_child_ended(self.fiber_at(position), signal, outcome)
+            elif self._trace is not None and not is_reserved(name):
+                self._trace.on_signal_received(position, signal)
+            if shared_key is not None:
+                shared_key.has_succeeded = True
+            self._close_wait(position, name).answer(value)
+        return value is not WRONG_SIGNAL_TYPE
 
     # ------------------------------------------------------------ starting operations
 
@@ -710,7 +760,8 @@ class Requests:
 
         request._began = entry.name, self._run.time
         request.on_cancel = cancel
-        self._deliver(name)
+        assert request._fiber is not None
+        self._deliver_to_new_wait(name, request._fiber)
 
     def _close_wait(self, position: str, name: str) -> Request:
         if name.startswith(EXIT_SIGNAL):

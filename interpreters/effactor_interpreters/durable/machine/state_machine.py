@@ -17,6 +17,7 @@ Invariants:
 * A machine that has raised `RunStuck` hands out no step, and has run no finalizer. The event at
   which it got stuck is still stored, so that no outcome is lost.
 * An exception that the program does not catch makes the run stuck: see `uncaught`.
+* A step that has changed its arguments makes the run stuck, before the program sees its outcome.
 * When a stuck run continues, all its timeouts restart. Otherwise a late repair would fail a paid
   order, and a refund would be past its timeout.
 * The order of the fiber engine's ready queue, and the numbers that are drawn from the seed, are a
@@ -66,6 +67,8 @@ from effactor_interpreters.durable.machine.requests import (
 from effactor_interpreters.durable.machine.run_programs import RUN_PROGRAMS
 from effactor_interpreters.durable.machine.stuck_reasons import (
     EndedStep,
+    at_changed_arguments,
+    changed_arguments_refusal,
     stuck_at_step,
     text_of_refusal,
     user_frame_of,
@@ -84,12 +87,14 @@ from effactor_interpreters.durable.records.events import (
     RESUMED,
     SUCCEEDED,
     JournalEvent,
+    Reaction,
     RunWait,
     TimeoutRank,
     is_success,
     timeout_description,
     to_json,
 )
+from effactor_interpreters.durable.records.formats import FIRST_FORMAT
 from effactor_interpreters.durable.records.logged_errors import traceback_of
 from effactor_interpreters.durable.records.past_events import PastEvents
 from effactor_interpreters.durable.records.programs import format_in_call
@@ -140,6 +145,7 @@ _SLICE_BYTES: Final = 200_000
 _EVENT_COST: Final = _SLICE_BYTES // _SLICE_EVENTS
 # The maximum size in bytes of an uncaught exception that we store for callers in other processes.
 _MAX_STORED_EXCEPTION_BYTES: Final = 100_000
+_NO_REACTION: Final = Reaction().dumps()
 _NO_COPY: Final = (
     "a replay of its program does not raise the exception that it has just raised; the body may "
     "depend on a clock, on random numbers or on a variable outside of it"
@@ -300,6 +306,7 @@ class Machine:
         # The outcome that was just passed to `complete`. Unlike the event, it has a traceback.
         self._live_outcome: StepOutcome | None = None
         self._ended_step: EndedStep | None = None  # the step whose outcome is the current event
+        self._changed_arguments: Exception | None = None  # the refusal of a step that changed them
 
         self._unstored: list[JournalEvent] = []
         self.unstored_progress: list[str] = []
@@ -335,7 +342,9 @@ class Machine:
             self._live_outcome = outcome
             if outcome.own_permit_reason:
                 self.warn_of_own_permit(self.fiber_at(position), outcome.own_permit_reason)
-            self._feed_new(at, "step", position, self._requests.text_at(position), outcome.body)
+            what = self._requests.text_at(position)
+            reaction = self._reaction_to_end_of(position)
+            self._feed_new(at, "step", position, what, outcome.body, reaction=reaction)
 
     def end_cancelled(self, position: str, at: float) -> None:
         """Report that a cancelled step has ended.
@@ -344,7 +353,9 @@ class Machine:
         started.
         """
         if self._requests.is_stopping(position):
-            self._feed_new(at, "stopped", position, self._requests.text_of_end(position))
+            what = self._requests.text_of_end(position)
+            reaction = self._reaction_to_end_of(position)
+            self._feed_new(at, "stopped", position, what, reaction=reaction)
 
     def continue_after_stuck(self, at: float) -> None:
         """Restart the timeouts of a run that was stuck, unless the replay has already done so."""
@@ -478,6 +489,14 @@ class Machine:
         """Count the signals of this name that the program has not received."""
         return self._requests.count_unread(name)
 
+    def may_overtake(self, name: str) -> bool:
+        """Return whether a signal may be fed in before an older signal of another name.
+
+        The order of the events decides a race, so that is allowed only if the signal is read at
+        once.
+        """
+        return self.format == FIRST_FORMAT or self.is_awaited(name)
+
     def is_awaited(self, name: str) -> bool:
         """Return whether the program is waiting for a signal of this name."""
         return self._requests.is_awaited(name)
@@ -563,10 +582,11 @@ class Machine:
         what: str = "",
         body: str = "",
         detail: str = "",
+        reaction: str = _NO_REACTION,
     ) -> None:
         if self._problem is not None:
             raise self._problem
-        event = JournalEvent(self.next_number, at, kind, key, what, body, detail)
+        event = JournalEvent(self.next_number, at, kind, key, what, body, detail, reaction)
         try:
             self._feed(event)
         except RunStuck:
@@ -614,7 +634,11 @@ class Machine:
 
     def _copy_until(self, event: JournalEvent, question: CatchQuestion | None = None) -> Machine:
         """Create a silent machine whose journal has the past events, and then *event*."""
-        journal = [*self._past.unpacked(), event]
+        return self._copy_with([*self._past.unpacked(), event], question)
+
+    def _copy_with(
+        self, journal: Sequence[JournalEvent], question: CatchQuestion | None = None
+    ) -> Machine:
         return self._first_context.run(
             Machine, self.run, self._environment, journal, is_silent=True, question=question
         )
@@ -636,6 +660,8 @@ class Machine:
                 self._recorder.start(self.event)
                 self._set_time()
                 self._take(self.event)
+                while self._problem is None and self._requests.deliver_deferred():
+                    pass
                 self._recorder.found.has_ended = self.outcome is not None and not had_ended
                 self._check_reaction()
         except Undecodable as error:
@@ -744,7 +770,8 @@ class Machine:
             case "step":
                 self._take_outcome(event)
             case "stopped" if self._requests.is_stopping(event.key):
-                self._requests.end_cancelled(event.key)
+                if not self._stops_at_changed_arguments(event.key):
+                    self._requests.end_cancelled(event.key)
             case "stopped":
                 self._recorder.found.was_ignored = True
             case "timer":
@@ -806,6 +833,11 @@ class Machine:
         outcome = self._outcome_in(event)
         if not event.is_settled:
             self.event = event._replace(detail=_detail_of(outcome))
+        if self._stops_at_changed_arguments(event.key):
+            return
+        if self._requests.is_stopping(event.key):  # an operator has cancelled or failed the run
+            self._requests.end_cancelled(event.key)
+            return
         step = self._requests.step_at(event.key)
         fiber = self.fiber_at(event.key)
         self._ended_step = EndedStep(step, outcome, fiber.cleanup, live.traceback if live else "")
@@ -862,6 +894,47 @@ class Machine:
                 return 'its value has an object whose only key begins with "$"; rename that key'
             return error.reason
         return ""
+
+    # ------------------------------------------------------------ steps that change their arguments
+
+    def _reaction_to_end_of(self, position: str) -> str:
+        """Return the initial reaction for the event at which the step at *position* ends.
+
+        It records whether the step has changed its arguments, which a replay cannot find out.
+        """
+        # On Temporal, a step gets a copy of its arguments.
+        is_copied = self._environment.encode_step is not None
+        if is_copied or self._problem is not None or not self._has_changed_arguments(position):
+            return _NO_REACTION
+        if self.format > FIRST_FORMAT:
+            return Reaction(has_changed_arguments=True).dumps()
+        refusal = changed_arguments_refusal(self._requests.step_at(position))
+        LOG.error("the run %s continues, although %s", quoted(self.run), refusal)
+        return _NO_REACTION
+
+    def _has_changed_arguments(self, position: str) -> bool:
+        digest = self._requests.changed_digest(position)
+        if digest is None:
+            return False
+        # Another branch of the workflow may have made the change. That is harmless, because a
+        # replay makes the same change.
+        copy = self._copy_with(self._past.unpacked())
+        try:
+            for _ in copy.replay():
+                pass
+            return copy._requests.changed_digest(position) != digest
+        except RunStuck:
+            return True
+        finally:
+            copy.close()
+
+    def _stops_at_changed_arguments(self, position: str) -> bool:
+        """Make the run stuck if the step that has just ended has changed its arguments."""
+        if not self._recorder.found.has_changed_arguments:
+            return False
+        self._changed_arguments = changed_arguments_refusal(self._requests.step_at(position))
+        fiber = self.fiber_at(position)
+        return self._error_guard.decide_on_ended_step(fiber, self._changed_arguments) == "hold"
 
     # ------------------------------------------------------------ handling the program's requests
 
@@ -1049,6 +1122,8 @@ class Machine:
             children=self._requests.children(),
             is_in_cleanup=bool(uncaught.fiber.cleanup),
         )
+        if uncaught.error is self._changed_arguments:
+            return at_changed_arguments(held, uncaught.error)
         return with_explanation(held, uncaught, self._ended_step, self._error_guard)
 
 

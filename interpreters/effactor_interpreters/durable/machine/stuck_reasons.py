@@ -54,6 +54,10 @@ _CAUGHT_IN_CLEANUP: Final = (
     "its code has caught that and taken further steps, so resume cannot repeat what has raised; "
     "deploy code that takes the failed step again at the end of the except block"
 )
+_RETURN_THE_CHANGE: Final = (
+    "let the step return the new value, or change a copy; resume does not repeat the step, and "
+    "continues the run with the arguments as they were before it; or fail the run"
+)
 _REPEAT_REJECTED: Final = "fix the cause and resume the run, which repeats only that step"
 _DECLARED_IN_CLEANUP: Final = (
     "resume has no step to repeat, so deploy code that retries that failure, or that tolerates it, "
@@ -195,6 +199,24 @@ def _repeating(held: HeldException, ended: EndedStep, what_happened: str) -> Hel
     step = ended.step
     cause = f"its step `{function_of(step.operation)}` {what_happened}"
     return held._replace(cause=cause, position=step.position, step=step.text, key=step.key)
+
+
+def changed_arguments_refusal(step: DurableStep) -> WorkflowRefused:
+    return WorkflowRefused(
+        f"its step `{function_of(step.operation)}` has changed its arguments, and a replay would "
+        "not see that change"
+    )
+
+
+def at_changed_arguments(held: HeldException, refusal: BaseException) -> HeldException:
+    """Return *held* with the cause and the advice for a `changed_arguments_refusal`."""
+    # In a cleanup, too, `fail` skips no step.
+    return held._replace(
+        cause=str(refusal),
+        way_out=_RETURN_THE_CHANGE,
+        traceback=traceback_of(refusal),
+        is_in_cleanup=False,
+    )
 
 
 def stuck_at_step(

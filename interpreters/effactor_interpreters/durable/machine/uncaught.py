@@ -587,6 +587,17 @@ class RunErrorGuard:
         """
         return self._hold_unless_resolved(fiber, DEFECT, error)
 
+    def decide_on_ended_step(self, fiber: Fiber, refusal: Exception) -> ErrorAction:
+        """Decide whether the run gets stuck at a *refusal* of the step that has just ended.
+
+        If an operator responds with `fail` or `cancel`, we interrupt the run.
+        """
+        action = self._hold_unless_resolved(fiber, DEFECT, refusal)
+        if action != "pass":
+            return action
+        self.fail_run(fiber, refusal)
+        return "interrupt"
+
     def _decide_on_uncaught(
         self, fiber: Fiber, point: _Point, kind: int, error: object
     ) -> ErrorAction:

@@ -236,6 +236,8 @@ class Reaction:
         has_ended: Whether the program has ended.
         cancelled_pauses: The positions of the pauses that were cancelled as soon as they began.
         was_ignored: Whether the program was not waiting for the event's step or timer.
+        has_changed_arguments: Whether the step that has ended at this event has changed its
+            arguments, and no operator has resumed the run. Only runs of format 7 or later have it.
     """
 
     # The factory is plain `dict`, because calling `dict[str, JournalEntry]` is ten times slower.
@@ -257,6 +259,7 @@ class Reaction:
     has_ended: bool = False
     was_ignored: bool = False
     cancelled_pauses: list[str] = field(default_factory=list)  # pyright: ignore[reportUnknownVariableType]
+    has_changed_arguments: bool = False
 
     def dumps(self) -> str:
         """Encode the reaction as JSON, leaving out the empty fields."""
@@ -279,6 +282,7 @@ class Reaction:
             "has_ended": self.has_ended,
             "was_ignored": self.was_ignored,
             "cancelled_pauses": self.cancelled_pauses,
+            "has_changed_arguments": self.has_changed_arguments,
         }
         return to_json({name: part for name, part in parts.items() if part})
 

@@ -1,0 +1,126 @@
+"""Lets the oldest signal win a `race`, outside of durable runs.
+
+The branches of a race start one after the other, and need several turns to end. So a signal that a
+wait finds at once could overtake an older signal for which another branch is about to wait. We hold
+such a signal back until every branch waits, and then hand out the held signals, the oldest first.
+A loser is interrupted before its signal is handed out, and leaves it for the next wait.
+
+Durable runs have the same rule, in `durable.machine.requests`.
+
+Rejected:
+
+* Reading the names of the signals from the branches' programs. A do-block does not show them.
+* Holding back each signal. In `race(wait_for_cancel, charge)`, the charge would then start although
+  the cancellation has arrived.
+"""
+
+from __future__ import annotations
+
+from heapq import heappop, heappush
+from typing import TYPE_CHECKING, Final, final
+
+from effactor.programs._program import Pure
+from effactor_interpreters.fibers.ancestry import ancestors
+from effactor_interpreters.fibers.frames import branches_of
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
+
+    from effactor_interpreters.fibers.fiber import Fiber
+    from effactor_interpreters.fibers.parallel import BranchGroup
+
+# How many turns each branch gets to come to a wait. Without a limit, a branch that never waits
+# would hold a signal back for ever.
+_MAX_TURNS: Final = 100
+
+
+@final
+class HeldSignal:
+    """A fiber's wait for a signal that it has taken from its queue, but may not have yet.
+
+    Attributes:
+        after_release: Called once the fiber has been resumed with the signal.
+    """
+
+    def __init__(
+        self, fiber: Fiber, text: str, value: object, give_back: Callable[[], None]
+    ) -> None:
+        self.fiber: Final = fiber
+        self.after_release: Callable[[], None] | None = None
+        self._text = text
+        self._value = value
+        self._give_back = give_back
+
+    def release(self) -> None:
+        self.fiber.resume(self._value, self._give_back)
+        if self.after_release is not None:
+            self.after_release()
+
+    def _cancel_wait(self) -> bool:
+        self._give_back()
+        return True
+
+    def describe(self) -> str:
+        return self._text
+
+
+@final
+class SignalOrder:
+    """Decides when the branches of one race, and of the races inside it, get their signals."""
+
+    def __init__(self, race: BranchGroup) -> None:
+        self._race = race
+        self._held: list[tuple[int, HeldSignal]] = []  # a heap, by the order of sending
+        self._last_receiver: Fiber | None = None
+        self._turns = 0
+
+    def admits(self, fiber: Fiber) -> bool:
+        """Return whether *fiber* may get the oldest of all signals now. If so, it must get it."""
+        if self._held or self._is_other_receiver_busy(fiber):
+            return False
+        self._last_receiver = fiber
+        return True
+
+    def hold(self, serial: int, signal: HeldSignal) -> None:
+        """Release *signal* later. *serial* is its place in the order of sending."""
+        if not self._held:
+            self._release_after_ready_fibers()
+        heappush(self._held, (serial, signal))
+
+    def _is_other_receiver_busy(self, fiber: Fiber) -> bool:
+        """Return whether another branch has got the last signal, and may be about to win."""
+        if self._last_receiver is None:
+            return False
+        own = set(ancestors(fiber))
+        others = [each for each in ancestors(self._last_receiver) if each not in own]
+        return _has_ready_fiber(others[-1:])
+
+    def _release_after_ready_fibers(self) -> None:
+        # The fibers of one owner take their turns in order, also in the simulator.
+        follower = self._race.fiber.child(Pure(None))
+        follower.on_end = self._release_oldest
+        follower.begin()
+
+    def _release_oldest(self, _outcome: object) -> None:
+        self._turns += 1
+        if self._turns >= _MAX_TURNS or not _has_ready_fiber(self._race.branches()):
+            self._turns = 0
+            while self._held:
+                _, signal = heappop(self._held)
+                if signal.fiber.pending is signal:  # otherwise the fiber was interrupted
+                    self._last_receiver = signal.fiber
+                    signal.release()
+                    break
+        if self._held:
+            self._release_after_ready_fibers()
+
+
+def _has_ready_fiber(fibers: Sequence[Fiber]) -> bool:
+    """Return whether one of *fibers*, or of the branches for which they wait, can continue."""
+    remaining = list(fibers)
+    while remaining:
+        fiber = remaining.pop()
+        if fiber.pending is None and fiber.outcome is None:
+            return True
+        remaining += branches_of(fiber.pending)
+    return False
