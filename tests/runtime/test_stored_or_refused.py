@@ -202,3 +202,52 @@ async def test_a_handler_starts_a_run_only_where_a_durable_can_store_it() -> Non
     async with ActorSystem() as system, Durable(system, SHOP, [ship]) as durable:
         await asyncio.sleep(60)
         assert (await durable.status("parcel")).state == "succeeded"
+
+
+# ---------------------------------------------------------------- several Durables
+
+
+ADA: Any = virtual(Wallet, "ada")
+TWO_STORES = r"one on \w+\.db.*write ActorSystem\(store=\.\.\.\)"
+
+
+@pytest.mark.parametrize("files", [("orders.db", "mails.db"), ("mails.db", "orders.db")])
+@simulated
+async def test_two_durables_work_but_do_not_choose_the_store(files: tuple[str, str]) -> None:
+    async with (
+        ActorSystem() as system,
+        Durable(system, files[0], [ship]),
+        Durable(system, files[1], [ship]) as second,
+    ):
+        await second.run(ship(), id="parcel")
+        with pytest.raises(ValueError, match=TWO_STORES):
+            await ADA.ask(10)
+        with pytest.raises(ValueError, match=TWO_STORES):
+            await system.persistent_ids(Wallet)
+
+
+@pytest.mark.parametrize("is_used", [True, False])
+@simulated
+async def test_a_second_durable_is_refused_if_the_first_has_actors(is_used: bool) -> None:
+    actors = [] if is_used else [Wallet]
+    async with ActorSystem() as system, Durable(system, "orders.db", [ship], actors=actors):
+        if is_used:
+            await ADA.ask(10)
+        with pytest.raises(ValueError, match=TWO_STORES):
+            await Durable(system, "mails.db", [ship]).__aenter__()
+        assert await ADA.ask(0) == (10 if is_used else 0)
+
+
+@pytest.mark.parametrize("owner", ["system", "durables"])
+@simulated
+async def test_with_a_chosen_store_the_order_of_durables_does_not_matter(owner: str) -> None:
+    balances: list[int] = []
+    of_durables = None if owner == "system" else SHOP
+    for first, second in [("orders.db", "mails.db"), ("mails.db", "orders.db")]:
+        async with (
+            ActorSystem(store=SHOP if owner == "system" else None) as system,
+            Durable(system, first, [ship], actors=[Wallet], store=of_durables),
+            Durable(system, second, [ship], store=of_durables),
+        ):
+            balances.append(await ADA.ask(10))
+    assert balances == [10, 20]

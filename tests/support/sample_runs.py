@@ -155,7 +155,7 @@ def _read_tables() -> Transaction[Tables]:
     """Read the tables. The copy has no living owner of a run, and belongs to no service."""
     tables: Tables = {}
     for table in table_names():
-        if table not in {"effactor_replicas", "effactor_service"}:
+        if table not in {"effactor_replicas", "effactor_service", "effactor_owners"}:
             rows = yield from execute(f"SELECT * FROM {table} ORDER BY 1, 2")  # noqa: S608
             tables[table] = [list(row) for row in rows]
     return tables

@@ -14,11 +14,10 @@ from effactor_interpreters.durable.performing.metrics import run_metrics_of
 from effactor_interpreters.durable.records.programs import ProgramCall, Programs
 from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.runtime.outbox.relays import outbox_of
-from effactor_interpreters.runtime.persistence.stores import stores_of
+from effactor_interpreters.runtime.persistence.stores import StoresOfDurable, stores_of
 from effactor_interpreters.runtime.state.parts import Part, Reading
 from effactor_interpreters.runtime.state.system import System
 from effactor_interpreters.storage.records import record_from
-from effactor_interpreters.storage.store import Store
 
 if TYPE_CHECKING:
     from effactor_interpreters.durable.engine import Engine
@@ -40,7 +39,7 @@ class OpenDurable:
 
     engine: Engine
     performer: Performer
-    store: Store | None
+    stores: StoresOfDurable
     grace_period: float
     programs: Programs
 
@@ -69,18 +68,13 @@ class DurableRuns(Part):
         self._metrics = run_metrics_of(system)
         self._open: list[OpenDurable] = []
 
-    def add(self, durable: OpenDurable) -> None:
+    def add(self, durable: OpenDurable, *, has_actors: bool) -> None:
         """Register a `Durable` that is being entered. Persistent actors now use its store.
 
-        Raises:
-            ValueError: If another `Durable` is already open with a different store.
+        See `Stores.add_durable` for *has_actors* and the errors.
         """
-        if self._open and durable.store is not self._stores.current:
-            raise ValueError(
-                "Durable: this system has another open Durable; give both the same store="
-            )
+        self._stores.add_durable(durable.stores, has_actors=has_actors)
         self._open.append(durable)
-        self._stores.of_durables.append(durable.store)
         self._metrics.add_programs(durable.programs.names())
 
     def on_opened(self, durable: OpenDurable) -> None:
@@ -91,7 +85,7 @@ class DurableRuns(Part):
         """Unregister a `Durable` whose `async with` block has ended."""
         self._open.remove(durable)
         self._outbox.remove_starter(durable)
-        self._stores.of_durables.remove(durable.store)
+        self._stores.of_durables.remove(durable.stores)
 
     @override
     def suspend(self, seconds: float) -> Awaitable[object] | None:

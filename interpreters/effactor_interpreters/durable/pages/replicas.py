@@ -19,7 +19,8 @@ _READ_REPLICAS: Final = """
 """
 # A client can start runs before the first worker has stored the name of the service.
 _READ_SERVICE_AND_FIRST_RUN: Final = """
-    SELECT (SELECT min(name) FROM effactor_service), (SELECT min(id) FROM effactor_runs)
+    SELECT (SELECT min(name) FROM effactor_service), (SELECT min(id) FROM effactor_runs),
+        (SELECT min(kind) FROM effactor_actors)
 """
 
 
@@ -52,9 +53,10 @@ async def read_replicas(database: Database) -> list[ListedReplica]:
 
 async def has_workflows(database: Database) -> bool:
     """Return whether the database needs a worker. It does not if its service has only actors."""
-    [[service, first_run]] = await select(database, _READ_SERVICE_AND_FIRST_RUN)
-    # The name of a service is empty if its `Durable` has no workflows.
-    return bool(service) or first_run is not None
+    [[service, first_run, first_kind]] = await select(database, _READ_SERVICE_AND_FIRST_RUN)
+    # The name of a service is empty if its `Durable` has no workflows. But a service that has only
+    # actors may have a name too.
+    return first_run is not None or (bool(service) and first_kind is None)
 
 
 def _replica_of(row: Row) -> ListedReplica:

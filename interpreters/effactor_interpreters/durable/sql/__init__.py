@@ -27,7 +27,6 @@ These modules define SQL transactions, and do no I/O:
 * `progress_log`: the owner appends batches of progress, and any process reads them; the size limit
 * `marks`: the owner records takeovers and repeated steps for the timeline
 * `stored_timers`: for `check`, when a run's timers were due under the old code
-* `service_name`: refuses a second service in the same tables; the default name of a service
 * `statuses`: any process reads statuses, results, parents, children and counts
 
 These modules execute the transactions:

@@ -12,6 +12,7 @@
 * `shared_commit`: commits several messages together, holds their replies until then, and handles a
   failed commit
 * `stores`: opens and closes the stores of a system, and chooses the one that an actor uses
+* `service_check`: what a system knows about its service, and when it checks a store
 * `encoding`: the `codec` and `renames` of a system
 
 Does not belong here: SQLite and Postgres themselves (they are in `storage`); durable workflows

@@ -11,6 +11,7 @@ from effactor_interpreters.runtime.handling.driver import make_driver
 from effactor_interpreters.runtime.outbox.relays import OutboxRelays
 from effactor_interpreters.runtime.persistence.encoding import Encoding
 from effactor_interpreters.runtime.persistence.persistent_classes import PersistentActors
+from effactor_interpreters.runtime.persistence.service_check import ServiceCheck
 from effactor_interpreters.runtime.persistence.stores import Stores
 from effactor_interpreters.runtime.state.system import System, Wiring
 from effactor_interpreters.runtime.system import loop_thread
@@ -59,6 +60,7 @@ def attach_standard_parts(
     dispatchers: Mapping[str, int | Executor | Hosts] | None = None,
     broker: Broker | str | None = None,
     store: str | PathLike[str] | None = None,
+    service: str | None = None,
     renames: Mapping[str, type[Any]] | None = None,
     codec: Codec | None = None,
 ) -> None:
@@ -71,6 +73,7 @@ def attach_standard_parts(
     parts.attach(OwnLoop(system))
     parts.attach(Encoding(codec, renames))
     parts.attach(Stores(system.world, store))
+    parts.attach(ServiceCheck(system, service))
     outbox = OutboxRelays(system)
     parts.attach(PersistentActors(outbox))
     parts.attach(Topics(system, broker))

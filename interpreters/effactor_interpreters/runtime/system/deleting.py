@@ -25,6 +25,7 @@ from effactor_interpreters.runtime.actors.finding import known_cell
 from effactor_interpreters.runtime.actors.virtual_actors import activations_of
 from effactor_interpreters.runtime.persistence import leases
 from effactor_interpreters.runtime.persistence.persistent_classes import require_store, stored_name
+from effactor_interpreters.runtime.persistence.service_check import service_check_of
 from effactor_interpreters.runtime.state.envelope import Question
 from effactor_interpreters.runtime.state.held_sends import held_sends
 from effactor_interpreters.runtime.state.loop_checks import check_on_loop
@@ -33,6 +34,7 @@ from effactor_interpreters.storage.errors import StoreFailed
 from effactor_interpreters.storage.store import Deletion
 
 if TYPE_CHECKING:
+    from effactor.actors._actor import Actor
     from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.storage.store import Store, StoredName
 
@@ -50,7 +52,7 @@ async def delete_state(system: System, ref: ActorRef[Any]) -> None:
     system.bind()
     check_on_loop(system, "delete_state")
     store = require_store("delete_state", system)
-    name = _name_of(system, ref)
+    cls, name = _class_and_name_of(system, ref)
     sends = held_sends(system)
     caller = system.current_cell() if sends is None else sends.sender
     if caller is not None and caller.ref.path == ref.path:
@@ -59,6 +61,7 @@ async def delete_state(system: System, ref: ActorRef[Any]) -> None:
             "which waits for its handler; write `self.context.delete_state()` in a handler, which "
             "deletes the state and the timers with that handler's commit"
         )
+    await service_check_of(system).check_class(store, cls)
     limit = leases.LONGEST_NESTED_WAIT
     try:
         async with asyncio.timeout(limit):
@@ -72,8 +75,8 @@ async def delete_state(system: System, ref: ActorRef[Any]) -> None:
         raise AskTimeout(f"/{system.name}{ref.path}", "delete_state", limit, reason) from None
 
 
-def _name_of(system: System, ref: ActorRef[Any]) -> StoredName:
-    """Return the stored name of an actor without starting it, or raise if it is not persistent."""
+def _class_and_name_of(system: System, ref: ActorRef[Any]) -> tuple[type[Actor[Any]], StoredName]:
+    """Find an actor's class and stored name without starting it. Raise if it is not persistent."""
     bound = ref._binding
     cell = None if type(bound) is Address else known_cell(system, ref)
     cls = None
@@ -82,7 +85,7 @@ def _name_of(system: System, ref: ActorRef[Any]) -> StoredName:
     elif cell is not None:
         configuration = cell.configuration
         if configuration is not None and configuration.persistence is not None:
-            return configuration.persistence.name
+            return type(cell.actor), configuration.persistence.name
         cls = type(cell.actor)
     else:
         with suppress(ValueError):
@@ -97,7 +100,7 @@ def _name_of(system: System, ref: ActorRef[Any]) -> StoredName:
             f"delete_state: {ref.path} has no stored state, because {cls.__name__} is not "
             "persistent; to discard its memory, write `await ref.stop()`"
         )
-    return stored_name(cls.__effactor_persistent__, ref.path, None)
+    return cls, stored_name(cls.__effactor_persistent__, ref.path, None)
 
 
 async def _delete(system: System, path: str, store: Store, name: StoredName) -> None:

@@ -12,3 +12,9 @@ CREATE INDEX IF NOT EXISTS effactor_outbox_set_aside ON effactor_outbox (at)
     WHERE state = 'set_aside';
 CREATE INDEX IF NOT EXISTS effactor_channels_of_timers
     ON effactor_channels (sender, expires, receiver) WHERE receiver LIKE 'timer %';
+
+-- Whose code may use this store. services.py and effactor/django/_deployments.py explain the rows.
+CREATE TABLE IF NOT EXISTS effactor_owners (
+    subject text PRIMARY KEY,
+    name text NOT NULL
+);
