@@ -122,7 +122,8 @@ def free_start(call: Program[Any, Any, F], *, id: str | None = None) -> Program[
         id: The id of the new run; by default a new one.
 
     Returns:
-        A program that returns the id.
+        A program that returns the id. It raises `ValueError` if *id* belongs to another workflow,
+        or to other arguments. In a persistent actor's outbox, such a start is set aside.
 
     Raises:
         TypeError: If *call* is another kind of program.
@@ -146,6 +147,14 @@ def free_progress(value: object) -> Program[None]:
         A program that returns None.
     """
     return ReportProgress(value)
+
+
+def other_call_error(run: str) -> ValueError:
+    """Return the error of a `free_start` whose id belongs to another call."""
+    return ValueError(
+        f"free_start: the id {quoted(run)} belongs to another workflow, or to other arguments; use "
+        "another id, or pass the same arguments each time"
+    )
 
 
 def text_of_call(call: Block[Any, Any, Any], run: str | None) -> str:

@@ -335,7 +335,7 @@ async def test_a_key_counts_while_its_request_waits_even_if_the_run_has_ended(
     async with service.transaction() as connection:
         await web.signal("r", "first", key="k", connection=connection)
         await web.terminate("r")
-        await web.signal("r", "repeated", key="k", connection=connection)
+        await web.signal("r", "first", "repeated", key="k", connection=connection)
         with pytest.raises(LookupError, match="has ended"):
             await web.signal("r", "without a key", connection=connection)
     assert (await web.status("r")).unread_signals == ("first",)
@@ -657,7 +657,7 @@ async def test_the_signal_of_a_run_that_has_ended_is_unread_and_its_key_counts(
     async with service.transaction() as connection:
         for name in "first", "second":
             await web.signal("r", name, key=f"{name}\0", connection=connection)
-        await web.signal("r", "repeated", key="first\0", connection=connection)
+        await web.signal("r", "first", "repeated", key="first\0", connection=connection)
         async with service.worker():
             await service.until_waiting("r", "signal")
             await end(service, verb)
@@ -665,7 +665,7 @@ async def test_the_signal_of_a_run_that_has_ended_is_unread_and_its_key_counts(
     await service.sql("UPDATE effactor_requests SET link = 'span of ' || name")
     unread = (*before.unread_signals, "first", "second")
     assert await web.status("r") == replace(before, unread_signals=unread)
-    await web.signal("r", "repeated", key="second\0")
+    await web.signal("r", "second", "repeated", key="second\0")
     events = (await engine_of(web).events("r")).events
     assert [event.key for event in events[-3:-1]] == ["first", "second"]
     assert [event.number for event in events] == list(range(len(events)))

@@ -21,6 +21,7 @@ from effactor_interpreters.durable.sql import (
     rounds,
     routing,
     run_ownership,
+    signal_keys,
 )
 from effactor_interpreters.durable.sql.inbox import DeliveryOutcome, NewItem
 from effactor_interpreters.durable.sql.round_seeds import PreviousRound
@@ -139,7 +140,7 @@ def test_a_signal_that_comes_after_the_end_of_its_round_is_stored_with_its_seed(
     tables.write(rounds.deliver_after_end(item, "b", ended, 6.0))
     assert seeds(tables) == [SignalSeed("seed b", 0 if is_cancelled else 1)]
     assert [each.at for each in tables.write(inbox.read_items("r"))] == [6]
-    assert tables.write(inbox.has_key("r", "b"))
+    assert tables.write(signal_keys.is_repetition("r", "wanted", "b"))
 
 
 @pytest.mark.parametrize("is_at_once", [False, True])

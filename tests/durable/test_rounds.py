@@ -159,7 +159,7 @@ async def test_an_id_is_free_again_and_each_round_has_its_own_call_and_keys(engi
 async def test_unread_signals_begin_rounds_with_the_latest_start(engine: Engine) -> None:
     async with engine.process(*JOBS) as durable:
         await send(durable, gated("rejected"), 0)
-        await send(durable, read_one("old"), 1)
+        await send(durable, gated("replaced"), 1)
         await send(durable, read_one("new"), *range(2, 20))
         await send(durable, read_one("of a repeated webhook"), 1)
         await waits(durable, "r", GO)

@@ -128,7 +128,7 @@ _OTHER_ROWS: Final = (
     ("effactor_checkpoints", "'run ' || (i * 20 + 1), '0', '0', '', '', '', i, 1, ''"),
     ("effactor_checkpoints", "'long', '0', 'call ' || i, '', '', '', i, i, ''"),
     (_REQUESTS, "'import ' || i, i, 'start', NULL, NULL, NULL, '', 'sync', '', '', ''"),
-    (_REQUESTS, "'bulk', i, 'signal', 'job', '1', '', '', 'sync', '', '', ''"),
+    (_REQUESTS, "'bulk', i, 'signal', 'job', '1', '', '', 'sync', '', 'digest', ''"),
     (
         "effactor_actors (name, version, state, kind, id)",
         "'actor ' || i, 1, '', 'Account', 'id ' || i",
@@ -147,7 +147,8 @@ _OWN: Final = """
     WHERE id = $1
 """
 _START_ROUNDS: Final = """
-    INSERT INTO effactor_rounds (run, program, call, digest, body) VALUES ($1, 'sync', '', '', '')
+    INSERT INTO effactor_rounds (run, program, call, digest, body)
+    VALUES ($1, 'sync', '', 'digest', '')
 """
 
 

@@ -11,7 +11,8 @@ uninterruptible. They must have no effect if the process has lost the run to ano
 `StartRun`. `run_to_start` returns the id and the encoded call. It raises `StepStuck` only if the
 code has changed since `check_start` accepted the call. The outcome is `succeeded(values, id)`.
 
-* If the run is not awaited (`free_start`): start an independent run, unless the id exists.
+* If the run is not awaited (`free_start`): start an independent run, unless the id exists. If
+  `compares_call` and the id has another call, the outcome is `died(values, other_call_error(id))`.
 * If the run is awaited (`free_run_child`): start a child. If the id exists and this step did not
   create it, the outcome is `died(values, id_taken_error(id))`. When the child ends, in whatever way
   and after any number of `Again`s, send the signal `exit_signal(id)` to the parent once. Its body
@@ -68,6 +69,7 @@ from effactor_interpreters.durable.records.events import (
     PERMIT_SIGNAL,
     PERMIT_STEP,
 )
+from effactor_interpreters.durable.records.formats import FIRST_FORMAT
 from effactor_interpreters.durable.records.seeds import seed_of_child
 from effactor_interpreters.durable.records.step_errors import StepStuck
 from effactor_interpreters.durable.records.steps import Identity, identify_program
@@ -258,6 +260,13 @@ def run_to_start(step: DurableStep, programs: Programs) -> RunToStart:
     except (TypeError, ValueError) as error:
         raise StepStuck(str(error)) from None
     return RunToStart(child, call)
+
+
+def compares_call(step: DurableStep) -> bool:
+    """Return whether *step* is a `free_start` that fails if its id belongs to another call."""
+    start = step.operation
+    has_chosen_id = isinstance(start, StartRun) and not start.is_awaited and start.id is not None
+    return has_chosen_id and step.format > FIRST_FORMAT
 
 
 def id_taken_error(child: str) -> ValueError:

@@ -79,6 +79,10 @@ class ProgramCall(NamedTuple):
         """Return whether *digest* is that of the same workflow with the same arguments."""
         return is_same_digest(str(digest), self.digest)
 
+    def differs_from(self, digest: str) -> bool:
+        """Return whether *digest* is certainly that of another call."""
+        return self.is_comparable and not self.has_digest(digest)
+
     def with_seed(self, seed: str) -> ProgramCall:
         """Return a copy with *seed* filled in. The call must have been encoded with an empty seed.
 

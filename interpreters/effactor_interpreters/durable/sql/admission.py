@@ -21,7 +21,15 @@ from effactor_interpreters.durable.performing.run_steps import signal_text
 from effactor_interpreters.durable.records.damage import damaged_fields
 from effactor_interpreters.durable.records.events import JournalEvent
 from effactor_interpreters.durable.records.programs import ProgramCall
-from effactor_interpreters.durable.sql import commands, inbox, journal, rounds, waiting_signals
+from effactor_interpreters.durable.sql import (
+    commands,
+    inbox,
+    journal,
+    rounds,
+    signal_keys,
+    waiting_calls,
+    waiting_signals,
+)
 from effactor_interpreters.durable.sql.inbox import NewItem
 from effactor_interpreters.durable.sql.run_formats import IS_READABLE
 from effactor_interpreters.storage.schema import REQUEST_COLUMNS
@@ -222,23 +230,32 @@ def _start(request: _Start) -> Transaction[None]:
 def _signal(request: _Signal, after_end: dict[str, None]) -> Transaction[None]:
     """Deliver a signal. Add its id to *after_end* if it has no `start=`, and its round is over."""
     item = NewItem(request.run, "signal", request.name, request.body, request.link, request.seed)
+    run = yield from rounds.lock(request.run)
+    try:
+        is_repetition = yield from signal_keys.is_repetition(request.run, request.name, request.key)
+    except ValueError:
+        raise _Refused("a signal of another name has used its key in the meantime") from None
     if request.start is not None:
+        try:
+            if not is_repetition:
+                yield from waiting_calls.check(request.run, request.start)
+        except ValueError:
+            raise _Refused("a start= with other arguments waits for its round") from None
         try:
             yield from rounds.deliver(item, request.key, request.start, request.at)
         except ValueError:
             raise _Refused("the id was started without start= in the meantime") from None
         return
-    run = yield from rounds.lock(request.run)
     if run is None:
         raise _Refused("the run was pruned before the signal reached it")
     if run.is_unfinished:
         yield from inbox.deliver(item, request.key, request.at)
-    elif request.key is not None and (yield from inbox.has_key(request.run, request.key)):
+    elif is_repetition:
         return
     elif run.next_round is None:
         yield from _list_as_unread(item)
-        if request.key is not None:
-            yield from inbox.add_key(item, run.inbox_count + 1, request.key, request.at)
+        number = run.inbox_count + 1
+        yield from signal_keys.add(request.run, request.name, request.key, number, request.at)
     else:
         yield from rounds.deliver_after_end(item, request.key, run, request.at)
         after_end[request.run] = None

@@ -55,12 +55,16 @@ _READ_ANCESTORS: Final = """
 
 
 class ChildStart(NamedTuple):
-    """A request from *parent* to start the run *new*. *step* is the requesting step's key."""
+    """A request from *parent* to start the run *new*. *step* is the requesting step's key.
+
+    With *compares_call*, an id that belongs to another call is an error.
+    """
 
     new: RunToStart
     parent: str
     step: str
     is_awaited: bool
+    compares_call: bool = False
 
 
 def start_all(starts: Sequence[ChildStart], now: float) -> Transaction[set[str]]:
@@ -80,6 +84,12 @@ def start_all(starts: Sequence[ChildStart], now: float) -> Transaction[set[str]]
     others = [(start.new.id,) for start in starts if start.step not in steps]
     earlier = yield from execute_many("SELECT step FROM effactor_children WHERE child = $1", others)
     return steps | {step for [step] in earlier}
+
+
+def has_other_call(new: RunToStart) -> Transaction[bool]:
+    """Return whether the id of *new* belongs to another workflow, or to other arguments."""
+    rows = yield from execute("SELECT digest FROM effactor_runs WHERE id = $1", new.id)
+    return any(new.call.differs_from(digest) for [digest] in rows)
 
 
 def cancel(runs: Sequence[str], ending: Ending, now: float) -> Transaction[list[StoredItem]]:

@@ -24,6 +24,7 @@ from itertools import islice
 from typing import TYPE_CHECKING, Final, NamedTuple, final
 
 from effactor.programs._exits import Interrupted
+from effactor.programs._runs import other_call_error
 from effactor_interpreters.durable.machine.own_permits import QueuedTicket, own_waits
 from effactor_interpreters.durable.machine.state_machine import TERMINATED, Ending
 from effactor_interpreters.durable.performing import permits
@@ -32,6 +33,7 @@ from effactor_interpreters.durable.performing.run_steps import (
     PermitStep,
     ReturnPermit,
     StartRun,
+    compares_call,
     died,
     id_taken_error,
     permit_body,
@@ -115,7 +117,9 @@ class EngineSteps:
         start = None
         if isinstance(operation, StartRun):
             new = run_to_start(step, self._programs)
-            start = ChildStart(new, ownership.run, step.key, operation.is_awaited)
+            start = ChildStart(
+                new, ownership.run, step.key, operation.is_awaited, compares_call(step)
+            )
         name = f"run {ownership.run}"
         if isinstance(operation, PermitStep):
             name = f"limit {operation.limit_name}"
@@ -210,8 +214,13 @@ class EngineSteps:
         starts = [queued.start for queued in steps if queued.start is not None]
         have_started = yield from children.start_all(starts, now)
         for start in starts:
-            if start.is_awaited and start.step not in have_started:
+            is_taken = start.step not in have_started
+            if is_taken and start.is_awaited:
                 outcomes[start.step] = died(self._values, id_taken_error(start.new.id))
+            elif (
+                is_taken and start.compares_call and (yield from children.has_other_call(start.new))
+            ):
+                outcomes[start.step] = died(self._values, other_call_error(start.new.id))
             else:
                 outcomes[start.step] = succeeded(self._values, start.new.id)
         to_cancel: list[str] = []

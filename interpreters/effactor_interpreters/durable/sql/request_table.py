@@ -23,12 +23,13 @@ import json
 from typing import TYPE_CHECKING, Final
 
 from effactor_interpreters.durable.engine import StartedRun
-from effactor_interpreters.durable.sql import inbox, rounds
+from effactor_interpreters.durable.records.programs import ProgramCall
+from effactor_interpreters.durable.records.signal_errors import used_key_error
+from effactor_interpreters.durable.sql import rounds, waiting_calls
 from effactor_interpreters.durable.sql.inbox import UnknownRun
 from effactor_interpreters.storage.transactions import as_key, as_text, execute
 
 if TYPE_CHECKING:
-    from effactor_interpreters.durable.records.programs import ProgramCall
     from effactor_interpreters.durable.sql.inbox import NewItem
     from effactor_interpreters.storage.transactions import Transaction
 
@@ -87,12 +88,31 @@ _READ_CALL: Final = f"""
     ORDER BY n NULLS LAST LIMIT 1
 """  # noqa: S608 - of constants
 
+# The latest requested signals of a run, which a new one must not contradict. We read only a few, so
+# that an import does not take quadratic time, and none if that could fail another transaction.
+# Admission finds the conflicts that we miss. `inbox.py` explains the form of the limit.
+_LATEST_SIGNALS: Final = f"""(
+    SELECT * {_REQUESTS_OF_RUN} AND NOT {{IS_SERIALIZABLE}} ORDER BY n DESC LIMIT (SELECT 100)
+) AS latest"""
+
+
+def _uses_of_key(stored: str, requested: str) -> str:
+    """Return a query for the signals with a key, given the parameters that have its two forms."""
+    return f"""
+        SELECT name, 0 AS n FROM effactor_signal_keys WHERE run = $1 AND key = {stored}
+        UNION ALL
+        SELECT name, n FROM {_LATEST_SIGNALS} WHERE key = {requested}
+    """  # noqa: S608 - of constants
+
+
+_READ_FIRST_USE_OF_KEY: Final = f"{_uses_of_key('$2', '$3')} ORDER BY n LIMIT 1"
 _INSERT_SIGNAL: Final = """
     INSERT INTO effactor_requests (run, at, kind, name, body, link, key, seed)
     SELECT $1, $2, 'signal', $3, $4, $5, $6, $7
 """
-_INSERT_SIGNAL_IF_UNFINISHED: Final = f"""{_INSERT_SIGNAL}
+_INSERT_USUAL_SIGNAL: Final = f"""{_INSERT_SIGNAL}
     WHERE EXISTS (SELECT 1 FROM effactor_runs WHERE id = $1 AND state IN ('running', 'stuck'))
+        AND NOT EXISTS ({_uses_of_key("$8", "$6")})
     RETURNING 1
 """  # noqa: S608 - of constants
 _READ_RECEIVER: Final = f"""
@@ -121,6 +141,10 @@ _READ_SINGLE_CALL: Final = f"""
             ) END
         ORDER BY n LIMIT 1
     ) AS first_request WHERE kind = 'start'
+"""  # noqa: S608 - of constants
+_READ_REQUESTED_CALLS: Final = f"""
+    SELECT program, call, digest, call_body FROM {_LATEST_SIGNALS}
+    WHERE kind = 'signal' AND program IS NOT NULL ORDER BY n DESC LIMIT 2
 """  # noqa: S608 - of constants
 
 
@@ -161,9 +185,10 @@ def request_start(run: str, call: ProgramCall, now: float) -> Transaction[None]:
 def request_signal(item: NewItem, key: str | None, now: float) -> Transaction[bool]:
     """Request a signal without `start=`. Return False if the run has ended, and lacks the key."""
     values = _columns_of_signal(item, key, now)
-    if (yield from execute(_INSERT_SIGNAL_IF_UNFINISHED, *values)):
-        return True
     keys = (None, None) if key is None else (as_key(key), json.dumps(key))
+    if (yield from execute(_INSERT_USUAL_SIGNAL, *values, keys[0])):
+        return True
+    yield from _is_repetition(item, key)  # it raises if the key has another name
     [[state, will_begin, has_key]] = yield from execute(_READ_RECEIVER, item.run, *keys)
     if will_begin or state in {"running", "stuck"}:
         yield from execute(_INSERT_SIGNAL, *values)
@@ -179,10 +204,22 @@ def request_round(
     """Request a signal with `start=`."""
     for [text] in (yield from execute(_READ_SINGLE_CALL, item.run, _HAS_REQUESTED_START)):
         raise rounds.no_rounds_error(item.run, text)
-    if key is not None and (yield from inbox.has_key(item.run, key)):
+    if (yield from _is_repetition(item, key)):
         return  # leave no request, because later calls would take it for the beginning of a round
+    rows = yield from execute(_READ_REQUESTED_CALLS, item.run)
+    yield from waiting_calls.check(item.run, start, [ProgramCall(*row) for row in reversed(rows)])
     values = (*_columns_of_signal(item, key, now), *_columns_of(start))
     yield from execute(_INSERT_ROUND, *values, _HAS_REQUESTED_ROUND)
+
+
+def _is_repetition(item: NewItem, key: str | None) -> Transaction[bool]:
+    """Like `signal_keys.is_repetition`, but also count the signals that are only requested."""
+    if key is None:
+        return False
+    rows = yield from execute(_READ_FIRST_USE_OF_KEY, item.run, as_key(key), json.dumps(key))
+    if any(name != item.key for name, _ in rows):
+        raise used_key_error(item.run, item.key, key)
+    return bool(rows)
 
 
 def _columns_of(call: ProgramCall) -> tuple[str, ...]:

@@ -35,7 +35,8 @@ from effactor_interpreters.durable.engine import PendingRound
 from effactor_interpreters.durable.records import formats
 from effactor_interpreters.durable.records.damage import incremented, numbers_in, readable
 from effactor_interpreters.durable.records.programs import ProgramCall
-from effactor_interpreters.durable.sql import commands, inbox, journal
+from effactor_interpreters.durable.records.signal_marks import with_start
+from effactor_interpreters.durable.sql import commands, inbox, journal, signal_keys, waiting_calls
 from effactor_interpreters.durable.sql.inbox import DeliveryOutcome
 from effactor_interpreters.durable.sql.round_seeds import PreviousRound, first_item, take_seed
 from effactor_interpreters.durable.sql.run_formats import (
@@ -134,8 +135,12 @@ def deliver(
     if found is not None and found.next_round is None:
         raise no_rounds_error(run, found.call)
     number = 1 if found is None else found.inbox_count + 1
-    if key is not None and not (yield from inbox.add_key(item, number, key, now)):
-        return DeliveryOutcome(is_stored=True)
+    if found is not None:
+        if (yield from signal_keys.is_repetition(run, item.key, key)):
+            return DeliveryOutcome(is_stored=True)
+        yield from waiting_calls.check(run, start)
+    yield from signal_keys.add(run, item.key, key, number, now)
+    item = item._replace(link=with_start(item.link), idempotency_key=key)
     text = as_text(start.text)
     yield from execute(_STORE_START, run, start.name, text, start.digest, start.body)
     if found is not None and found.is_unfinished:
@@ -169,8 +174,8 @@ def deliver_after_end(
         yield from deliver(item, key, readable(ProgramCall(*start)), now)
         return
     number = ended.inbox_count + 1
-    if key is not None:
-        yield from inbox.add_key(item, number, key, now)
+    yield from signal_keys.add(item.run, item.key, key, number, now)
+    item = item._replace(idempotency_key=key)
     yield from execute("UPDATE effactor_runs SET inbox_count = $2 WHERE id = $1", item.run, number)
     yield from inbox.insert(item.run, [item.numbered(number, now, has_rounds=True)])
 
