@@ -13,6 +13,7 @@ from contextlib import AsyncExitStack, asynccontextmanager, closing, nullcontext
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 from functools import partial
+from random import Random
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from lives import SERVICE, engine_of
@@ -35,6 +36,7 @@ from effactor import (
     virtual,
 )
 from effactor.actors import SendOptions
+from effactor.coordination import Limit
 from effactor.durable import Durable
 from effactor.programs import Again, free_cron, free_run_child, free_start, step_key
 from effactor_interpreters.runtime.persistence.stores import stores_of
@@ -45,10 +47,12 @@ from effactor_interpreters.storage.transactions import execute
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, Awaitable, Callable
     from contextlib import AbstractAsyncContextManager
-    from random import Random
 
 CALLS: Final[list[tuple[str, str]]] = []
 """The provider's ledger: the invoice and the idempotency key of each call."""
+LUCK: Final = Random()
+"""Decides how many attempts a reservation needs. Like the provider, it is not restored."""
+WAREHOUSE: Final = Limit("warehouse", 1)
 
 # The ways in which a run, or an actor, passes an invoice on. Each leads to a run or to an actor.
 FROM_RUN: Final = {
@@ -110,6 +114,11 @@ async def charge(invoice: str, uuid: str = "") -> None:
         CALLS.append((f"{invoice} (by its UUID)", uuid))
 
 
+async def reserve() -> None:
+    if LUCK.random() < 0.3:
+        raise ConnectionError
+
+
 def clerk_for(bill: Bill) -> Any:
     # An actor asks only actors with a shorter route, so there is no cycle.
     return virtual(Clerk, str(len(bill.route)))
@@ -118,6 +127,7 @@ def clerk_for(bill: Bill) -> Any:
 @program
 def pay(bill: Bill) -> Do[Any, Any]:
     yield from free_sleep(bill.delay)
+    yield from WAREHOUSE.with_permit(free_call(reserve)).retry(100, on=ConnectionError)
     yield from free_call(charge, bill.invoice, str((yield from free_uuid())))
     for later in bill.following():
         match bill.route[0]:
@@ -234,6 +244,7 @@ class Shop:
     def __init__(self, database: Backups, random: Random, pace: float) -> None:
         """*pace* is the typical number of seconds between two actions, and of a delay."""
         CALLS.clear()
+        LUCK.seed(random.random())
         self._database = database
         self._random = random
         self._pace = pace
@@ -289,7 +300,9 @@ class Shop:
             first_keys.setdefault(invoice, key)
             first_invoices.setdefault(key, invoice)
         twice = {invoice for invoice, key in CALLS if first_keys[invoice] != key}
-        assert not twice, f"charged twice: {sorted(twice)}"
+        # Keys are promised only to rounds for which signals of one name wait.
+        promised = {invoice for invoice in twice if not invoice.startswith(LITTERED)}
+        assert not promised, f"charged twice: {sorted(promised)}"
         uncharged = {invoice for invoice, key in CALLS if first_invoices[key] != invoice}
         # This is the stated limit. An unread signal in the backup has begun a round, which then
         # receives another bill than before. It may affect one round after each restore.

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
 def bare_fiber(parent: Fiber | None = None, path: str = "") -> Fiber:
     fiber = Fiber({}, VirtualOwner())
-    fiber.branch = NumberedBranch(Mock(), path)
+    fiber.branch = NumberedBranch(Mock(), Mock(), path)
     fiber.parent = parent
     return fiber
 

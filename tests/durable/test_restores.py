@@ -26,6 +26,7 @@ from effactor import (
     free_tell,
     free_uuid,
     free_wait_for_signal,
+    gather,
     program,
     race,
     virtual,
@@ -127,13 +128,12 @@ async def work() -> None:
     [
         (pay_next, "a b c", "d e", "f g"),
         (pay_next, "a misspelled:x b", "c d", "e f"),
-        (pay_next, "a misspelled:x", "c d", "e f"),
         (pay_next, "misspelled:x a", "c d", "e f"),
         (pay_either, "a urgent:b c urgent:d", "e urgent:f", "urgent:g h"),
         (pay_urgent_first, "a urgent:b urgent:c", "d", "e"),
         (pay_next, " ".join(f"a{n}" for n in range(40)), "misspelled:x b", "c"),
     ],
-    ids=["backlog", "unread", "unread last", "unread first", "two names", "priority", "long"],
+    ids=["backlog", "unread", "unread first", "two names", "priority", "long"],
 )
 @simulated
 async def test_waiting_signals_keep_the_keys_of_their_rounds_and_later_signals_get_new_keys(
@@ -181,6 +181,18 @@ async def test_an_unread_signal_that_was_left_without_a_round_lends_no_keys() ->
     await work()
     assert repeated() == set()
     assert KEYS.keys() == {"b", "c"}
+
+
+@simulated
+async def test_an_unread_signal_lends_its_keys_only_to_the_first_round_that_it_begins() -> None:
+    await send("a misspelled:x")
+    async with lost_afterwards():
+        await send("b c")
+        await work()
+    await send("d e")
+    await work()
+    assert KEYS.pop("d") == KEYS["b"]  # the limit that the guide states
+    assert repeated() == {"a"}
 
 
 @simulated
@@ -267,6 +279,61 @@ async def test_the_schedules_that_the_guide_advises_charge_each_time_once(
         await asyncio.sleep(2 * HOUR)
     assert subjects(repeated()) == again
     assert subjects(KEYS) == {"01", "02", "03", "04", "05"}
+
+
+NEXT_HOUR = free_cron("0 * * * *")
+
+
+@program
+def next_hour_from_a_fork() -> Do[datetime, Any]:
+    return (yield from (yield from NEXT_HOUR.fork()).join())
+
+
+WAITS_FOR_THE_HOUR: dict[str, Any] = {
+    "itself": NEXT_HOUR,
+    "in a race": race(NEXT_HOUR, free_wait_for_signal("stop")),
+    "in a timeout": NEXT_HOUR.timeout(2 * HOUR),
+    "in a fork": next_hour_from_a_fork(),
+}
+
+
+@program
+def charges_hourly(wait: str, way: str, hour: str = "") -> Do[Again, Any]:
+    if hour:
+        yield from pay_with_uuid(hour)
+    while True:
+        hour = f"{(yield from WAITS_FOR_THE_HOUR[wait]):%H}"
+        match way:
+            case "after Again":
+                return Again(charges_hourly(wait, way, hour))
+            case "child":
+                yield from free_start(pay_with_uuid(hour))
+            case "branch":
+                yield from gather([pay_with_uuid(hour)])
+            case _:
+                yield from pay_with_uuid(hour)
+        if way != "loop":
+            return Again(charges_hourly(wait, way))
+
+
+@pytest.mark.parametrize(
+    ("wait", "way"),
+    [
+        *(("itself", way) for way in ("step", "loop", "after Again", "child", "branch")),
+        *((wait, "step") for wait in list(WAITS_FOR_THE_HOUR)[1:]),
+    ],
+)
+@simulated
+async def test_a_restored_schedule_never_uses_one_key_for_two_times(wait: str, way: str) -> None:
+    async with process(charges_hourly, pay_with_uuid) as durable:
+        await durable.start(charges_hourly(wait, way), id="hourly")
+        await asyncio.sleep(60)
+    async with lost_afterwards(), process(charges_hourly, pay_with_uuid):
+        await asyncio.sleep(3.5 * HOUR)
+    async with process(charges_hourly, pay_with_uuid):
+        await asyncio.sleep(2 * HOUR)
+    assert subjects(KEYS) >= {"01", "02", "03", "04", "05"}
+    assert subjects(repeated()) == {"01"}
 
 
 # ---------------------------------------------------------------- persistent actors

@@ -54,24 +54,21 @@ def links(tables: DirectTables) -> list[str]:
 
 
 @pytest.mark.parametrize(
-    ("unread", "in_inbox", "awaited", "first"),
+    ("unread", "in_inbox", "first"),
     [
-        ("b1 a1", "", "", "b1"),
-        ("", "b1 a1", "", "b1"),
-        ("b1", "a1", "", "b1"),
-        ("b1 a1 a2", "", "a", "a1"),
-        ("b1", "a1 a2", "a", "a1"),
-        ("b1+ a1", "", "ab", "a1"),
-        ("b1+", "a1", "ab", "a1"),
-        ("b1 a1+ a2", "a3", "a", "a1"),
-        ("", "a1+ a2", "", "a1"),
+        ("b1 a1", "", "b1"),
+        ("", "b1 a1", "b1"),
+        ("b1", "a1", "b1"),
+        ("b1+ a1", "", "b1"),
+        ("a1+ a2", "a3", "a1"),
+        ("", "a1+ a2", "a1"),
     ],
 )
-def test_only_the_first_signal_counts_the_new_round(
-    tables: DirectTables, unread: str, in_inbox: str, awaited: str, first: str
+def test_only_the_oldest_signal_counts_the_new_round(
+    tables: DirectTables, unread: str, in_inbox: str, first: str
 ) -> None:
     fill_inbox(tables, events(in_inbox))
-    taken = next_round(tables, PreviousRound(events(unread), set(awaited)))
+    taken = next_round(tables, PreviousRound(events(unread)))
     assert (taken.seed == first) == (f"{first}+" not in unread + in_inbox)
     assert taken.unread == events(unread.replace(first, f"{first}+"))
     assert links(tables) == [each.detail for each in events(in_inbox.replace(first, f"{first}+"))]
@@ -100,19 +97,20 @@ def test_an_owner_delivers_the_changed_copy_of_a_signal_in_its_place(is_held: bo
 
 def test_the_inbox_is_not_read_if_the_journal_has_the_first_signal() -> None:
     with pytest.raises(StopIteration):  # the transaction ends without a statement
-        next(take_seed("r", PreviousRound(events("b1 a1"), {"a"}), "spare"))
+        next(take_seed("r", PreviousRound(events("b1 a1")), "spare"))
 
 
 def test_each_further_round_of_a_signal_has_another_seed(tables: DirectTables) -> None:
     def seed_after(unread: str, last_read: JournalEvent | None = None) -> str:
-        return next_round(tables, PreviousRound(events(unread), (), last_read)).seed
+        return next_round(tables, PreviousRound(events(unread), last_read)).seed
 
     one, other = events("b1 b2")
-    seeds = [seed_after(unread) for unread in ("a1", "a1+", "a1++", "a2+")]
+    seeds = [seed_after(unread) for unread in ("a1", "a1+", "a1++", "a2+", "a1+ b3", "a1+ b4")]
     seeds += [seed_after("a1+", one), seed_after("a1+", other)]
     assert len({seed.partition("-")[0] for seed in seeds}) == len(seeds)
     assert len({seed.partition("-")[2] for seed in seeds}) == len(seeds)
-    assert seed_after("a1", one) == "a1"
+    assert seed_after("a1 b3", one) == "a1"
+    assert seed_after("a1+ a2") == seed_after("a1+")
     assert seed_after("a1+", one._replace(detail="")) == seed_after("a1+")
 
 

@@ -4,6 +4,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 from functools import partial
 from importlib.metadata import version
@@ -12,7 +13,8 @@ from unittest.mock import patch
 
 import pytest
 from durable.every_engine import on_engines
-from lives import Engine, as_main, engine_of
+from format_6 import starting_in_format_6
+from lives import Engine, as_main, engine_of, outsider, process, simulated
 from waiting import eventually
 
 from effactor import Do, free_call, free_wait_for_signal, program
@@ -20,7 +22,8 @@ from effactor.errors import RunCancelled, RunStuck, RunTooNew
 from effactor.programs import Again, free_progress, free_run_child
 from effactor_interpreters.durable.records import formats
 from effactor_interpreters.durable.records.events import Reaction, RunWait
-from effactor_interpreters.durable.records.formats import FIRST_FORMAT, FORMAT
+from effactor_interpreters.durable.records.formats import FIRST_FORMAT, FORMAT, START_FORMAT
+from effactor_interpreters.durable.records.programs import format_in_call
 from effactor_interpreters.storage.records import record_from
 from effactor_interpreters.storage.transactions import execute
 
@@ -124,10 +127,10 @@ async def test_the_format_rises_with_the_first_new_record_until_again_deletes_it
                 return status.waits, await sql(durable, "SELECT format FROM effactor_runs")
 
             await durable.start(rising(is_first=True), id=engine.id)
-            for name, number in ("first", FIRST_FORMAT), ("second", NEXT), ("third", NEXT):
+            for name, number in ("first", START_FORMAT), ("second", NEXT), ("third", NEXT):
                 await eventually(state, ((f"signal {name!r}",), [(number,)]))
                 await durable.signal(engine.id, name)
-            await eventually(state, (("signal 'first'",), [(FIRST_FORMAT,)]))
+            await eventually(state, (("signal 'first'",), [(START_FORMAT,)]))
 
 
 @on_sql
@@ -139,6 +142,42 @@ async def test_each_new_round_has_the_format_of_its_start(engine: Engine) -> Non
         await set_format(engine, NEXT, ", state = 'succeeded'")
         await durable.signal(engine.id, "go", start=main())
         assert (await durable.status(engine.id)).state == "running"
+
+
+@program
+def goes_on() -> Do[Any]:
+    match (yield from free_wait_for_signal("go")):
+        case "again":
+            return Again(goes_on())
+        case "child":
+            return (yield from free_run_child(main(), id="child"))
+    return None
+
+
+async def formats_of(durable: Durable, run: str) -> tuple[int, int]:
+    """Return the format of a run's row, and that of its start event."""
+    joined = "effactor_runs JOIN effactor_events ON run = id AND n = 0"
+    [(of_row, body)] = await sql(durable, f"SELECT format, body FROM {joined} WHERE id = '{run}'")
+    return of_row, format_in_call(body)
+
+
+@pytest.mark.parametrize("way", ["again", "child", "next round", "later round"])
+@simulated
+async def test_a_run_keeps_format_6_until_something_new_begins(way: str) -> None:
+    async with outsider(goes_on) as durable:
+        with starting_in_format_6():
+            await durable.signal("r", "unread", start=goes_on())
+    async with process(goes_on, main) as durable:
+        await asyncio.sleep(1)
+        assert await formats_of(durable, "r") == (FIRST_FORMAT, FIRST_FORMAT)
+        if way == "later round":
+            await durable.cancel("r")
+            await durable.signal("r", "unread", start=goes_on())
+        else:
+            await durable.signal("r", "go", way)
+        await asyncio.sleep(1)
+        newest = "child" if way == "child" else "r"
+        assert await formats_of(durable, newest) == (START_FORMAT, START_FORMAT)
 
 
 @program
@@ -180,7 +219,7 @@ async def test_a_line_of_progress_may_have_a_later_field(engine: Engine) -> None
 async def test_a_call_may_have_a_later_part(engine: Engine) -> None:
     await engine.suspend(main)
     async with engine.outsider() as durable:
-        longer = "substr(body, 1, length(body) - 1) || ',0]'"
+        longer = f"replace(body, ',{START_FORMAT}]', ',0,{START_FORMAT}]')"
         await sql(durable, f"UPDATE effactor_events SET body = {longer} WHERE n = 0")
         await durable.signal(engine.id, "go", 7)
     assert await engine.finish(main) == 7

@@ -44,7 +44,7 @@ async def machine_of(body: Program[Any, Any, Any], *later: JournalEvent) -> Asyn
     main = as_main(body)
     async with outsider(main) as durable:
         environment = durable._environment
-        call = environment.programs.call_of("start", main(), "seed")
+        call = environment.programs.call_of("start", main(), "seed").with_start_format()
         start = JournalEvent(0, NOW, "start", call.name, call.text, call.body)
         with closing(Machine("r", environment, [start, *later])) as machine:
             yield machine

@@ -9,8 +9,8 @@ A *key position* such as `2.1.4+1@1799118000` consists of:
 
 * `2.1.`: the path of the branch, made of the key positions of its groups and forks.
 * `4`: the number.
-* `+1`: how often that number was used before, if at all. For example, each attempt takes a permit
-  with a ticket of its own, and an ask gets a new key after its reply was rejected.
+* `+1`: how often that number was used before, if at all. For example, an ask gets a new key after
+  its reply was rejected, and each attempt has draws of its own.
 * `@1799118000`: the latest due time that `free_cron` has returned, if any, in seconds since 1970. A
   restored schedule skips the times that it has missed, so its numbers stand for other times.
 
@@ -31,6 +31,12 @@ import re
 from typing import Final, NamedTuple, final
 
 from effactor_interpreters.durable.records.formats import FIRST_FORMAT
+
+PERMIT_SUFFIX: Final = "p"
+"""Follows the position in the key of a permit's step, so that no other step has that key.
+
+Each attempt needs a ticket of its own. No other service sees a ticket, so it may depend on luck.
+"""
 
 _LAST_PART: Final = re.compile(r"([0-9]+)(?:\+([0-9]+))?(?:@(-?[0-9]+))?")
 
@@ -98,7 +104,7 @@ class KeyCounter:
         return taken
 
     def skip(self) -> None:
-        """Pass over the number of a sleep, of a wait, or of a step that repeats an earlier key."""
+        """Pass over the number of a sleep, a wait, a permit, or a step that repeats a key."""
         self._move_to(self.number + 1)
 
     def go_back_to(self, number: int) -> None:

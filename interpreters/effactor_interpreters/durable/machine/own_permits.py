@@ -5,17 +5,17 @@ the queue while the ancestors that await it hold all permits. Neither wait is ce
 parallel branch, a timeout or a larger size can end it. So the run logs a warning, and is not stuck.
 
 Nothing is stored for this. The reason in a status is derived from the tickets at each reading, so
-it goes away with the wait. A ticket is the key of its step, and so contains its key position,
+it goes away with the wait. A ticket is the key of its step, and so contains the step's position,
 which tells whether it was taken inside of another ticket's `with_permit`.
 """
 
 from __future__ import annotations
 
-import re
 from collections import Counter
 from typing import TYPE_CHECKING, Final, NamedTuple, final
 
 from effactor._internal.quoting import quoted
+from effactor_interpreters.durable.machine.key_numbers import PERMIT_SUFFIX
 from effactor_interpreters.durable.performing.performer import LOG
 from effactor_interpreters.durable.records.warned_runs import WarnedRuns
 from effactor_interpreters.storage.transactions import execute
@@ -25,7 +25,6 @@ if TYPE_CHECKING:
 
     from effactor_interpreters.storage.transactions import Transaction
 
-_SUFFIX: Final = re.compile(r"[+@].*")  # what follows the number in a key position
 _QUEUED: Final = """
     SELECT run, limit_name, ticket FROM effactor_tickets WHERE run {IN $1} AND usable_at IS NULL
     ORDER BY n
@@ -88,12 +87,11 @@ def _places_of(ticket: str) -> list[_Place]:
     run_and_seed, _, position = ticket.rpartition("/")
     # The parts of a position alternate between a number within a branch and the index of a branch.
     # The first part of a very deep position is a hash, which hides the outer places.
-    parts = position.split(".")
-    numbers = [_SUFFIX.sub("", part) for part in parts]
+    parts = position.removesuffix(PERMIT_SUFFIX).split(".")
     return [
-        _Place(".".join([run_and_seed, *parts[:depth]]), int(numbers[depth]))
+        _Place(".".join([run_and_seed, *parts[:depth]]), int(parts[depth]))
         for depth in range(0, len(parts), 2)
-        if numbers[depth].isdecimal()
+        if parts[depth].isdecimal()
     ]
 
 

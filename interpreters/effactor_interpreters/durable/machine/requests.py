@@ -39,6 +39,7 @@ from effactor.programs._signals import is_reserved
 from effactor.streams import _sources as sources
 from effactor.topics._errors import Unencodable
 from effactor_interpreters.durable.machine import positions
+from effactor_interpreters.durable.machine.key_numbers import PERMIT_SUFFIX
 from effactor_interpreters.durable.machine.own_permits import HeldTickets, nesting_reason
 from effactor_interpreters.durable.machine.repeatable_steps import RepeatableSteps
 from effactor_interpreters.durable.machine.signal_values import SignalValues, UnusableSignal
@@ -46,6 +47,7 @@ from effactor_interpreters.durable.machine.timers import RunTimer, RunTimers
 from effactor_interpreters.durable.performing.performer import LOG
 from effactor_interpreters.durable.performing.run_steps import (
     RUN_STEPS,
+    PermitStep,
     ReservedSignal,
     ReturnPermit,
     TakePermit,
@@ -604,9 +606,11 @@ class Requests:
         # This follows the refusal, so that fixed code raises a stored refusal at the same point.
         self.error_guard.advance_error_point(request._fiber)
 
+        is_permit = isinstance(operation, PermitStep)
+
         def described(entry: JournalEntry) -> JournalEntry:
             entry = entry._replace(text=request.describe(), arguments=shown_arguments(operation))
-            if shared_key is None or not shared_key.text:
+            if not is_permit and (shared_key is None or not shared_key.text):
                 entry = _with_next_key(entry, branch)
             if shared_key is None:
                 return entry
@@ -622,10 +626,12 @@ class Requests:
         entry = self._recorder.begin(entry, described)
         position = entry.position
         key_position = entry.key_position
-        if entry.repeats:
+        if is_permit or entry.repeats:
             branch.keys.skip()
         else:
             branch.keys.take(key_position)
+        if is_permit and self.format > FIRST_FORMAT:
+            key_position += PERMIT_SUFFIX
         key = self._key_of(key_position)
         trace = {} if self._trace is None else self._trace.headers_for_step(position)
         attempt = entry.earlier_attempts + 1

@@ -53,14 +53,12 @@ def seed_after_again(seed: str, due: int = 0) -> str:
     return _seed_under_same_id(seed, f"after Again at {due}" if due else "after Again")
 
 
-def seed_of_further_round(seed: str, rounds: int, seed_of_last_read: str) -> str:
-    """Derive the seed of a round from that of a signal which has begun *rounds* rounds before."""
-    return _seed_under_same_id(seed, f"after {rounds} rounds and {seed_of_last_read}")
+def seed_of_further_round(seed: str, rounds: int, other_seeds: list[str]) -> str:
+    """Derive the seed of a round from that of a signal which has begun *rounds* rounds before.
 
-
-def seed_of_several_signals(seed: str, others: list[str]) -> str:
-    """Derive the seed of a round for which signals of several names wait, from their seeds."""
-    return _seed_under_same_id(seed, f"beside {' '.join(others)}")
+    *other_seeds* are those of the signal that was read last, and of the others that wait.
+    """
+    return _seed_under_same_id(seed, f"after {rounds} rounds and {' '.join(other_seeds)}")
 
 
 def _seed_under_same_id(seed: str, occasion: str) -> str:

@@ -1,17 +1,18 @@
-"""Gives a new round its seed from the signals that wait, so that a restore charges once.
+"""Gives a new round the seed of the oldest waiting signal, so that a restore charges once.
 
 Each signal for an id with rounds is stored with a seed. If the signal is in a backup, its round has
 the same keys after a restore. A signal that is sent after the restore has a new seed, and so its
 round cannot get the keys of a round that was lost.
 
-A round needs its seed before it reads a signal. Signals of one name are read in order, so only the
-oldest signal of each name can be its first. If one name waits, the round gets that signal's seed.
-If several names wait, we cannot know which signal the round will read, so its seed follows from all
-of them. A signal that nobody reads then does not give a new signal the keys of a lost one.
+A round needs its seed before it reads a signal. Signals of one name are read in order, so if one
+name waits, the oldest signal is the one that the round reads. If several names wait, we cannot know
+that, and promise nothing.
 
 Invariant: no two rounds get the same seed. A round may leave the oldest signal unread, so that
 signal counts the rounds that it has begun, in the commit that begins them. An owner that has loaded
-the signal from the inbox must update its copy, which it will later write to the journal.
+the signal from the inbox must update its copy, which it will later write to the journal. The seeds
+of its further rounds also follow from the signals around it. So a signal that nobody reads does not
+give all new signals the keys of lost ones.
 
 Rejected:
 
@@ -28,7 +29,6 @@ from typing import TYPE_CHECKING, NamedTuple, TypeAlias
 from effactor_interpreters.durable.records.damage import readable
 from effactor_interpreters.durable.records.seeds import (
     seed_of_further_round,
-    seed_of_several_signals,
 )
 from effactor_interpreters.durable.records.signal_seeds import SignalSeed, seed_in, with_seed
 from effactor_interpreters.durable.sql import inbox
@@ -87,13 +87,9 @@ def take_seed(run: str, previous: PreviousRound, spare_seed: str) -> Transaction
     stored = seed_in(_link_of(first)) or SignalSeed(spare_seed)
     seed = stored.seed
     if stored.rounds:
-        # Without the signal that was read instead, all rounds that this signal begins after a
-        # restore would repeat the keys of the lost rounds, whatever those before them have read.
         read = previous.last_read and seed_in(previous.last_read.detail)
-        seed = seed_of_further_round(seed, stored.rounds, read.seed if read else "")
-    if others:
-        seeds = [seed_in(_link_of(each)) or SignalSeed(spare_seed) for each in others]
-        seed = seed_of_several_signals(seed, [each.seed for each in seeds])
+        around = [read, *(seed_in(_link_of(each)) for each in others)]
+        seed = seed_of_further_round(seed, stored.rounds, [each.seed for each in around if each])
     link = with_seed(_link_of(first), stored._replace(rounds=stored.rounds + 1))
     if isinstance(first, inbox.InboxItem):
         yield from inbox.set_link(run, first.number, link)
