@@ -15,6 +15,7 @@
 * `global_reads`: finds in bytecode which global names a function reads
 * `late_imports`: checks a run that has read an exception before its module was imported
 * `positions`: how steps and branches are numbered, and which operations get no number
+* `key_numbers`: what the key of a step and a random draw depend on
 * `run_programs`: what `free_run_child`, `free_start` and `Limit` do in a run, and on an interrupt
 * `own_permits`: notices a run that may be waiting for its own permit
 * `environment`: what all runs of one `Durable` share; the hooks of the crash sweep
