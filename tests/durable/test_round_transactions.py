@@ -85,7 +85,7 @@ def test_a_signal_to_an_unfinished_round_only_stores_its_start(tables: DirectTab
     assert send(tables, "b") == DeliveryOutcome(is_stored=True, number=2)
     assert send(tables, "a", OLD) == DeliveryOutcome(is_stored=True)
     assert tables.write(rounds.pending()) == [PendingRound("r", NEW, [])]
-    assert tables.value("events", "body") == '["seed a",[""]]'
+    assert tables.value("events", "body") == '["seed a",[""],7]'
     assert seeds(tables) == [SignalSeed("seed a", 1), SignalSeed("seed b", 0)]
     assert tables.value("runs", "started") == 1
     assert [item.at for item in tables.write(inbox.read_items("r"))] == [1, 2]
@@ -106,7 +106,7 @@ def test_an_id_without_rounds_stays_so(tables: DirectTables) -> None:
 def test_the_next_round_begins_in_the_commit_of_the_end(tables: DirectTables) -> None:
     send(tables, "b")
     [start] = end(tables)
-    assert (start.at, start.body) == (5, '["seed b",[]]')
+    assert (start.at, start.body) == (5, '["seed b",[],7]')
     expected = ROW_OF_NEW | {"started": 5, "owner": "ada"}
     assert tables.row_like("runs", expected) == expected
     counts = {"ended": 1, "failed": 1, "failed_at": 5, "failure": "offline"}
@@ -122,7 +122,7 @@ def test_a_later_round_begins_with_its_signal(tables: DirectTables) -> None:
     expected = ROW_OF_NEW | {"started": 6, "wake": 6, "inbox_count": 2, "state": "running"}
     assert tables.row_like("runs", expected) == expected
     assert tables.value("events", "at") == 6
-    assert tables.value("events", "body") == '["seed of a",[]]'
+    assert tables.value("events", "body") == '["seed of a",[],7]'
     assert waiting(tables) == ["a", "b"]
     assert seeds(tables) == [SignalSeed("seed of a", 1), SignalSeed("seed b", 0)]
 
@@ -149,7 +149,7 @@ def test_a_round_whose_first_signal_has_lost_its_seed_gets_a_new_one(
 ) -> None:
     end(tables, [UNREAD._replace(detail="")], has_read=is_at_once)
     send(tables, "b")
-    expected = '["spare seed",[""]]' if is_at_once else '["seed b",[]]'
+    expected = '["spare seed",[""],7]' if is_at_once else '["seed b",[],7]'
     assert tables.column("events", "body")[0] == expected
 
 
