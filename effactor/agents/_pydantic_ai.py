@@ -197,6 +197,7 @@ class PydanticAgent(AgentActor[In, Out]):
     ) -> pydantic_ai.AgentRunResult[Out]:
         from effactor.agents._pydantic_durability import CheckpointDurability, DurableAgentRun
 
+        await begun_calls.begin_run()
         # Give the user's event handler to `CheckpointDurability`. If it were passed to `agent.run`,
         # it would not see a response until the whole response had been stored.
         on_events = options.get("event_stream_handler")

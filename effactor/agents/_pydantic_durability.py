@@ -87,7 +87,12 @@ class DurableAgentRun:
         work = self.scope.work
         assert work.records is not None
         start = CheckpointId(work.id, self.scope.inner("start").path, self.scope.within, "start")
-        outcome = await self.begun_calls.reach(start)
+        check = work.records.check_for(self.scope)
+        if check is None:
+            outcome = await work.records.load(start)
+        else:
+            start = check.describe(start)
+            outcome = await check.reach(start, start.path)
         if outcome is None:
             outcome = await work.records.store(start, Succeeded(datetime.now(UTC)))
         self._start = start

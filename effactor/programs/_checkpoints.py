@@ -1,7 +1,8 @@
 """`checkpoint`: a call inside a step whose outcome is stored, so that a repeated step skips it.
 
 `_step_keys.py` explains how a checkpoint is identified, and when an exception is stored.
-`_begun_calls.py` explains when a repeated step is stopped because its checkpoints differ.
+`performing/unreached_calls.py` of the durable interpreter explains when a repeated step is stopped
+because its checkpoints differ.
 """
 
 from __future__ import annotations
@@ -15,13 +16,12 @@ from typing_extensions import ParamSpec
 from effactor._internal.arguments import check_callable, check_type
 from effactor._internal.quoting import quoted
 from effactor._internal.typevars import A
-from effactor.programs._begun_calls import BegunCalls
 from effactor.programs._exits import Died, Succeeded
 from effactor.programs._step_keys import PROGRAM_BODY, CheckpointId, current_scope
 from effactor.programs._structure import is_program
 
 if TYPE_CHECKING:
-    from effactor.programs._step_keys import CheckpointRecords, KeyScope
+    from effactor.programs._step_keys import CheckpointRecords, KeyScope, RepetitionCheck
 
 P = ParamSpec("P")
 
@@ -70,9 +70,8 @@ async def checkpoint(name: str, function: Callable[..., Any], /, *args: Any, **k
     The code between checkpoints runs again, and must make the same calls. A checkpoint is
     identified by its name, its arguments, and the number of equal checkpoints before it. So its
     function may change in a deployment, but with another name or other arguments it is another
-    call. If a repeated step recognizes none of its stored checkpoints of one name because an
-    argument is random, the run is stuck before the new call. Where effactor cannot be sure of that,
-    as in concurrent tasks, it logs a warning before the call.
+    call. A repeated step makes no new call until it has reached its stored checkpoints of that
+    name. If it does not reach them, the run is stuck before the call, until you `resume` it.
 
     Checkpoints may be nested, and may run concurrently. If the step has returned, and a `retry`
     repeats it because the workflow has rejected its result, its checkpoints run again, with the
@@ -114,11 +113,12 @@ async def checkpoint(name: str, function: Callable[..., Any], /, *args: Any, **k
     with outer.in_flight(scope, call):
         if work.records is None:
             return await call.make()
-        begun_calls = BegunCalls(outer, work.records)
-        comes_first = begun_calls.comes_first(name)
-        checkpoint_id = CheckpointId(work.id, scope.path, outer.within, name, comes_first)
+        check = work.records.check_for(outer)
+        checkpoint_id = CheckpointId(work.id, scope.path, outer.within, name)
+        if check is not None:
+            checkpoint_id = check.describe(checkpoint_id)
         try:
-            return await _call_once(call, checkpoint_id, scope, work.records, begun_calls)
+            return await _call_once(call, checkpoint_id, scope, work.records, check)
         except BaseException:
             # A call that has raised or was cancelled may succeed in the next attempt.
             outer.allow_other_calls()
@@ -145,14 +145,18 @@ async def _call_once(
     checkpoint_id: CheckpointId,
     scope: KeyScope,
     records: CheckpointRecords,
-    begun_calls: BegunCalls,
+    check: RepetitionCheck | None,
 ) -> object:
     work = scope.work
-    outcome = await begun_calls.reach(checkpoint_id)
+    if check is None:
+        outcome = await records.load(checkpoint_id)
+    else:
+        outcome = await check.reach(checkpoint_id, scope.identity)
     if outcome is None:
         await work.store_caught_errors()
         await records.confirm()
-        await begun_calls.check_new_call(checkpoint_id, (call.args, call.kwargs))
+        if check is not None:
+            await check.before_call(checkpoint_id, scope.identity, (call.args, call.kwargs))
         scope.restart_progress()
         scope.begin_execution()
         try:
@@ -166,4 +170,6 @@ async def _call_once(
         work.record_error(checkpoint_id, outcome.defect, is_new=False)
         raise outcome.defect
     assert isinstance(outcome, Succeeded)
+    if check is not None:
+        check.on_succeeded(checkpoint_id)
     return outcome.value

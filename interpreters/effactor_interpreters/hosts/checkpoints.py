@@ -27,7 +27,7 @@ from effactor_interpreters.storage.values import Values
 
 if TYPE_CHECKING:
     from effactor.programs._exits import Exit
-    from effactor.programs._step_keys import CheckpointId, ProgressAttempt, ScopeExecution
+    from effactor.programs._step_keys import CheckpointId, ProgressAttempt
     from effactor_interpreters.hosts.calls import Answer, CallLink
     from effactor_interpreters.runtime.state.envelope import MessageEnvelope
     from effactor_interpreters.runtime.state.hosts import LinkPacket
@@ -164,27 +164,11 @@ class RefusedCheckpoints:
         """Return an empty list, because no checkpoints are stored."""
         return []
 
-    def stored_within(self, work: str, within: str) -> list[CheckpointId]:
-        """Return an empty list, because no checkpoints are stored."""
-        return []
+    def check_for(self, scope: KeyScope) -> None:
+        """Return None, because no checkpoint begins here."""
 
     def current_task(self) -> None:
         """Return None, because the order of checkpoints matters only if they are stored."""
-
-    def waits_only_for_caller(self, task: object) -> bool:
-        """Return False, because the order of checkpoints matters only if they are stored."""
-        return False
-
-    def has_concurrent_tasks(self, execution: ScopeExecution) -> bool:
-        """Return True, because we cannot see the tasks of the step."""
-        return True
-
-    def recurs_in_repetition(self, first: CheckpointId) -> bool:
-        """Return True, because no checkpoint begins here."""
-        return True
-
-    def warn(self, reason: str) -> None:
-        """Do nothing, because no checkpoint begins here."""
 
     def add_progress(self, value: object, attempt: ProgressAttempt) -> None:
         """Do nothing. Progress entries are sent through the envelope's `RemoteProgress` instead."""

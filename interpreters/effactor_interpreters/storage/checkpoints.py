@@ -6,7 +6,7 @@ given by `store=`.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple, Self
 
 from effactor_interpreters.storage.transactions import execute
 
@@ -28,6 +28,9 @@ _INSERT: Final = f"""
 """  # noqa: S608 - only constants are interpolated
 # The column `within` ends with this character if the checkpoint `comes_first`. No path contains it.
 _FIRST: Final = ">"
+RESUMED_STOPS: Final = "resumed stops"
+"""The `work` of the rows that record a `resume` before a new checkpoint. Their path is the stop."""
+
 _LONGEST_SHOWN: Final = 10_000  # The maximum length of a checkpoint body that we load for display.
 _READ_LATEST: Final = """
     SELECT step, at, name, CASE WHEN length(body) <= $3 THEN body END, count(*) OVER ()
@@ -39,7 +42,7 @@ class CheckpointRow(NamedTuple):
     """A stored checkpoint, without its run id. `CheckpointId` explains the other fields.
 
     Attributes:
-        within: The result of `within_column`.
+        within: The result of `ListedCheckpoint.within_column`.
         step: The position of its step.
         at: When it was stored, in seconds since 1970.
         number: Orders the checkpoints of one step or message that have the same timestamp.
@@ -57,12 +60,32 @@ class CheckpointRow(NamedTuple):
 
 
 class ListedCheckpoint(NamedTuple):
-    """Identifies a stored checkpoint, without loading its outcome."""
+    """Identifies a stored checkpoint, without loading its outcome.
+
+    Attributes:
+        begun: The paths of other calls that had begun, and had no result, when it was stored.
+            `CheckpointId` explains the other fields.
+    """
 
     path: str
     within: str
     name: str
     comes_first: bool
+    scope: str
+    handles: str
+    begun: list[str]
+
+    def within_column(self) -> str:
+        """Encode all fields but the path and the name. Only format 7 has the last three."""
+        within = self.within + _FIRST if self.comes_first else self.within
+        return " ".join([within, self.scope, self.handles, *self.begun]).rstrip()
+
+    @classmethod
+    def of_columns(cls, path: str, within_column: str, name: str) -> Self:
+        within, scope, handles, *begun = f"{within_column}  ".split(" ")
+        comes_first = within.endswith(_FIRST)
+        within = within.removesuffix(_FIRST)
+        return cls(path, within, name, comes_first, scope, handles, list(filter(None, begun)))
 
 
 class ShownCheckpoint(NamedTuple):
@@ -81,19 +104,11 @@ class LatestCheckpoints(NamedTuple):
     total: int
 
 
-def within_column(within: str, *, comes_first: bool) -> str:
-    """Encode two fields of a `CheckpointId` for the column `within`."""
-    return within + _FIRST if comes_first else within
-
-
 def list_of_work(run: str, work: str) -> Transaction[list[ListedCheckpoint]]:
     """List the checkpoints of a step or message."""
     sql = "SELECT path, within, name FROM effactor_checkpoints WHERE run = $1 AND work = $2"
     rows = yield from execute(sql, run, work)
-    return [
-        ListedCheckpoint(path, within.removesuffix(_FIRST), name, within.endswith(_FIRST))
-        for path, within, name in rows
-    ]
+    return [ListedCheckpoint.of_columns(*row) for row in rows]
 
 
 def read_body(run: str, work: str, path: str) -> Transaction[str | None]:
@@ -107,6 +122,14 @@ def insert(run: str, row: CheckpointRow) -> Transaction[str]:
     """Store a checkpoint unless it already exists, and return whichever body is now stored."""
     [[earlier]] = yield from execute(_INSERT, run, *row)
     return earlier or row.body
+
+
+def record_resume(run: str, step: str, stop: str, now: float) -> Transaction[None]:
+    """Let the step at the position *step* pass *stop*, at which an operator has resumed its run."""
+    name = "resumed before a new call"
+    yield from insert(
+        run, CheckpointRow(RESUMED_STOPS, stop, "", name, step, now, 0, '{"$ok":null}')
+    )
 
 
 def delete(run: str, work: str, path: str) -> Transaction[None]:

@@ -222,9 +222,11 @@ class CodeMismatch(RunStuck):
     Attributes:
         verbs: Which of "resume" and "cancel" still take effect on the run, separated by spaces.
             Neither does if the code cannot replay the run. See `stuck_reasons.stuck_at_step`.
+        stop: As in `StepStuck`.
     """
 
     verbs: str = ""
+    stop: str = ""
 
     def allowing(self, verbs: str) -> Self:
         """Set `verbs`, and return this error."""

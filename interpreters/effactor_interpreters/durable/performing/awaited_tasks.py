@@ -1,13 +1,12 @@
-"""Find out whether the task that begins a checkpoint has concurrent tasks in its step.
+"""Find out what the other tasks of a step do, while one task begins a checkpoint.
 
 Libraries such as LangGraph run each call in a new task, and await that task at once. Such calls
 happen one after the other, as if they were made by the step itself.
 
 This module reads asyncio's private `Task._fut_waiter` and `_GatheringFuture._children`. Without
-them, every other task counts as concurrent, so a repeated step gets a warning instead of becoming
-stuck. That does not justify an error, so we have no `PrivateNames` for them, only a test that runs
-on the newest Python. They can go once every supported Python has a public way to see what a task is
-waiting for:
+them, every other task counts as working, so a repeated step becomes stuck later. That does not
+justify an error, so we have no `PrivateNames` for them, only a test that runs on the newest Python.
+They can go once every supported Python has a public way to see what a task is waiting for:
 https://github.com/python/cpython/blob/v3.11.17/Lib/asyncio/tasks.py
 """
 
@@ -16,16 +15,58 @@ from __future__ import annotations
 import asyncio
 import gc
 from contextvars import Context
+from enum import IntEnum
 from typing import TYPE_CHECKING, Any, Final
 
 from effactor.programs._step_keys import current_scope
+from effactor_interpreters.fibers.source_lines import frames_of
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Container, Iterator
 
     from effactor.programs._step_keys import KeyScope, ScopeExecution
 
 _LONGEST_CHAIN: Final = 100  # how many tasks we follow; tasks may await each other in a cycle
+_MODULES_THAT_SYNCHRONIZE: Final = {"asyncio.locks", "asyncio.queues", "asyncio.taskgroups"}
+
+
+class Activity(IntEnum):
+    """Whether a task may still come to a checkpoint by itself. A higher value is more likely."""
+
+    BLOCKED = 0  # it waits for a checkpoint, or for other tasks of its step
+    SYNCHRONIZING = 1  # it waits for a lock, a queue or a group, which usually depend on its step
+    WORKING = 2  # it waits for anything else, such as a timer, a socket or a thread
+
+
+def activity_of(
+    execution: ScopeExecution, performer: object, waiting: Container[object]
+) -> Activity:
+    """Return the highest activity among the tasks of *execution*. Call this rarely.
+
+    *performer* is as in `has_concurrent_tasks`. The *waiting* tasks wait to begin a checkpoint.
+    """
+    if execution.task is None:
+        return Activity.WORKING
+    tasks = {execution.task, *_tasks_of(execution)} - {performer}
+    others = (task for task in tasks if task not in waiting)
+    return max((_activity_of_task(task, tasks) for task in others), default=Activity.BLOCKED)
+
+
+def _activity_of_task(task: Any, tasks: set[object]) -> Activity:
+    """Classify an asyncio task, or an actor, which imitates one."""
+    waiter = getattr(task, "_fut_waiter", None)
+    if waiter is None or waiter.done():
+        return Activity.WORKING
+    awaited = [each for each in getattr(waiter, "_children", [waiter]) if not each.done()]
+    if awaited and tasks.issuperset(awaited):
+        return Activity.BLOCKED
+    coroutine = task.get_coro() if isinstance(task, asyncio.Task) else task.driver.steps
+    for frame in frames_of(coroutine):
+        module = frame.f_globals.get("__name__")
+        is_wait = module == "asyncio.tasks" and frame.f_code.co_name == "wait"
+        if is_wait or module in _MODULES_THAT_SYNCHRONIZE:
+            return Activity.SYNCHRONIZING
+    return Activity.WORKING
 
 
 def waits_only_for(waiter: object, task: object) -> bool:
@@ -44,11 +85,14 @@ def has_concurrent_tasks(execution: ScopeExecution, performer: object) -> bool:
     This looks at each task of the event loop, so call it rarely.
     """
     waiting = {performer, *_chain_from(execution.task)}
-    return any(
-        _is_inside(context.get(current_scope), execution)
-        for task in asyncio.all_tasks() - waiting
-        for context in _contexts_of(task)
-    )
+    return any(task not in waiting for task in _tasks_of(execution))
+
+
+def _tasks_of(execution: ScopeExecution) -> Iterator[object]:
+    """Yield the unfinished asyncio tasks that run in a scope of *execution*."""
+    for task in asyncio.all_tasks():
+        if any(_is_inside(each.get(current_scope), execution) for each in _contexts_of(task)):
+            yield task
 
 
 def _chain_from(waiter: object) -> Iterator[object]:

@@ -22,22 +22,24 @@ from __future__ import annotations
 
 import asyncio
 from functools import partial
+from itertools import islice
 from typing import TYPE_CHECKING, Any, Final, NoReturn, Protocol, TypeVar, final
 
 from effactor._internal.quoting import quoted
 from effactor._internal.shown_errors import get_logger
+from effactor.programs._begun_calls import some_of
+from effactor.programs._exits import Succeeded
 from effactor.programs._step_keys import CheckpointId, ProgressAttempt
 from effactor.topics._errors import Undecodable, Unencodable
-from effactor_interpreters.durable.performing.awaited_tasks import (
-    has_concurrent_tasks,
-    waits_only_for,
-)
+from effactor_interpreters.durable.performing.first_calls import FirstCalls
+from effactor_interpreters.durable.performing.unreached_calls import UnreachedCalls
+from effactor_interpreters.durable.records.formats import FIRST_FORMAT
 from effactor_interpreters.durable.records.step_errors import OutcomeUnstorable, StepStuck
 from effactor_interpreters.runtime.turns.current_task import running_loop
 from effactor_interpreters.storage.checkpoints import (
+    RESUMED_STOPS,
     CheckpointRow,
     ListedCheckpoint,
-    within_column,
 )
 from effactor_interpreters.storage.errors import StoreFailed
 from effactor_interpreters.storage.transactions import as_text
@@ -46,7 +48,7 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
     from effactor.programs._exits import Exit
-    from effactor.programs._step_keys import ScopeExecution
+    from effactor.programs._step_keys import KeyScope, RepetitionCheck
     from effactor_interpreters.durable.records.steps import DurableStep, JournalName
     from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.storage.values import Values
@@ -58,7 +60,9 @@ _LOG: Final = get_logger("effactor.durable")
 # because checkpoints are never sent through Temporal.
 _MAX_BYTES: Final = 64 << 20
 _RETRY_PAUSE: Final = 1.0  # How many seconds we wait before retrying after the store has failed.
-_SHOWN_NAMES: Final = 5
+# How many of the latest begun calls the row of an exception lists. That row may be deleted, so the
+# next result lists them again, and all others too.
+_BEGUN_CALLS_PER_EXCEPTION: Final = 20
 
 
 class RepeatStep(Exception):
@@ -118,6 +122,7 @@ class StepCheckpoints:
         values: Encodes the results of the checkpoints.
         journal: Identifies the service to which the step's run belongs.
         worker: As in `CheckpointTable`.
+        task: The task that performs the step. Only the engine cancels it.
         has_ended: Whether the step is over, so that no new checkpoint may start.
         error: The reason why we aborted the step, or None. If it is set, the step has no outcome,
             even if its code has returned a value.
@@ -144,8 +149,7 @@ class StepCheckpoints:
         self._has_dropped_progress = False
         self._system = system
         self._loop = asyncio.get_running_loop()
-        # The task that performs the step. Only the engine cancels this task.
-        self._task = asyncio.current_task()
+        self.task: Final = asyncio.current_task()
         self._has_refused = False
         # The stored checkpoints, by the key of their step or message, and then by path.
         self._stored: dict[str, dict[str, CheckpointId]] = {}
@@ -156,6 +160,10 @@ class StepCheckpoints:
         # The paths of the checkpoints that had no stored outcome, so that their function had to
         # run.
         self._called: set[str] = set()
+        # The paths of the calls that this attempt or an earlier one is known to have begun.
+        self._begun: set[str] = set()
+        # Those that no stored result lists yet, by their `work` and `within`.
+        self._unlisted: dict[tuple[str, str], dict[str, None]] = {}
         # The paths of the checkpoints for which we have repeated the step, by their `work`,
         # `within` and `name`.
         self._first_paths: dict[tuple[str, str, str], str] = {}
@@ -224,8 +232,8 @@ class StepCheckpoints:
                 f"checkpoint: {quoted(checkpoint.name)} is awaited on the event loop of another "
                 "thread; write await checkpoint(name, asyncio.to_thread, function) in an async def"
             )
-        self._stop_if_ended()
-        await self._list(checkpoint.work)
+        self.stop_if_ended()
+        await self.list_stored(checkpoint.work)
         self._reached.add(checkpoint.path)
         self._system.world.observer.on_checkpoint_reached(self.step.key, checkpoint)
         if checkpoint.path in self._stored[checkpoint.work]:
@@ -240,7 +248,7 @@ class StepCheckpoints:
         """Store *outcome* unless the checkpoint already has one, and return the stored outcome."""
         if self._has_refused:
             self._refuse()
-        work, path, within, name, comes_first = checkpoint
+        work = checkpoint.work
         try:
             body = self.values.dumps_exit(outcome, max_bytes=_MAX_BYTES)
         except Unencodable as refusal:
@@ -250,11 +258,24 @@ class StepCheckpoints:
         now = self._system.world.now().timestamp()
         step = self.step.position
         stored_work = self.step.record_name(work)
-        column = within_column(within, comes_first=comes_first)
-        row = CheckpointRow(stored_work, path, column, as_text(name), step, now, len(stored), body)
+        column = self._listed(checkpoint, outcome).within_column()
+        name = as_text(checkpoint.name)
+        row = CheckpointRow(
+            stored_work, checkpoint.path, column, name, step, now, len(stored), body
+        )
         body = await self._retrying(partial(self._table.write, row))
         self._remember(checkpoint)
         return self._decoded(checkpoint, body)
+
+    def _listed(self, checkpoint: CheckpointId, outcome: Exit[Any, Any]) -> ListedCheckpoint:
+        """Return what later attempts learn from the row of *checkpoint* without its outcome."""
+        work, path, within, name, comes_first, scope, handles = checkpoint
+        if isinstance(outcome, Succeeded):
+            begun = [each for each in self._unlisted.pop((work, within), ()) if each != path]
+        else:
+            unlisted = self._unlisted.get((work, within), {})
+            begun = list(islice(reversed(unlisted), _BEGUN_CALLS_PER_EXCEPTION))
+        return ListedCheckpoint(path, within, name, comes_first, scope, handles, begun)
 
     async def delete(self, checkpoint: CheckpointId) -> None:
         work = self.step.record_name(checkpoint.work)
@@ -264,9 +285,9 @@ class StepCheckpoints:
 
     async def confirm(self) -> None:
         """Raise `CancelledError` if the step has ended, or another process has taken it over."""
-        self._stop_if_ended()
+        self.stop_if_ended()
         await self._retrying(self._table.check_owner)
-        self._stop_if_ended()
+        self.stop_if_ended()
 
     async def unreached(self, work: str) -> list[CheckpointId]:
         """List the stored checkpoints that this attempt has not reached.
@@ -278,7 +299,7 @@ class StepCheckpoints:
         # result then, so there is nothing to report.
         if self.has_ended:
             return []
-        await self._list(work)
+        await self.list_stored(work)
         return self._unreached(work)
 
     def stored_within(self, work: str, within: str) -> list[CheckpointId]:
@@ -289,13 +310,25 @@ class StepCheckpoints:
         """Return the asyncio task or the actor whose code is running."""
         return None if running_loop() is None else asyncio.current_task()
 
-    def waits_only_for_caller(self, task: object) -> bool:
-        """Return whether *task* is the running task, or is known to wait for nothing else."""
-        return waits_only_for(task, self.current_task())
+    def check_for(self, scope: KeyScope) -> RepetitionCheck | None:
+        """Return the check for the checkpoints of *scope*, by the rules of the run's format."""
+        if scope.execution is None:
+            return None
+        check = UnreachedCalls if self.step.format > FIRST_FORMAT else FirstCalls
+        return check(self, scope, scope.execution)
 
-    def has_concurrent_tasks(self, execution: ScopeExecution) -> bool:
-        """Return whether the code of *execution* has unfinished tasks that it does not await."""
-        return has_concurrent_tasks(execution, self._task)
+    def on_call_begun(self, call: CheckpointId) -> None:
+        """Let the next stored checkpoint record that *call* has been made with its key."""
+        self._begun.add(call.path)
+        self._unlisted.setdefault((call.work, call.within), {})[call.path] = None
+
+    def has_begun(self, call: CheckpointId) -> bool:
+        """Return whether an attempt is known to have begun *call*. Call `load` first."""
+        return call.path in self._begun
+
+    async def was_resumed_at(self, stop: str) -> bool:
+        """Return whether an operator has resumed the run while it was stuck at *stop*."""
+        return await self._retrying(partial(self._table.read, RESUMED_STOPS, stop)) is not None
 
     def recurs_in_repetition(self, first: CheckpointId) -> bool:
         """Return whether *first* is also the first checkpoint of its name in a repetition.
@@ -321,9 +354,9 @@ class StepCheckpoints:
         text = "the step %s, `%s`, is repeated, and %s"
         _LOG.warning(text, quoted(self.step.key), self.step.text, reason)
 
-    def refuse_step(self, reason: str) -> NoReturn:
-        """Abort the step without an outcome, which makes the run stuck with *reason*."""
-        self._stop(StepStuck(f"the step `{self.step.text}` cannot continue: {reason}"))
+    def refuse_step(self, reason: str, stop: str = "") -> NoReturn:
+        """Abort the step without an outcome, which makes the run stuck. See `StepStuck`."""
+        self._stop(StepStuck(f"the step `{self.step.text}` cannot continue: {reason}", stop=stop))
 
     def warn_of_unreached(self) -> None:
         """Log a warning if the step has succeeded without reaching all its stored checkpoints."""
@@ -336,10 +369,11 @@ class StepCheckpoints:
                 quoted(self.step.key),
                 self.step.text,
                 len(names),
-                quoted(sorted(set(names))[:_SHOWN_NAMES]),
+                some_of(names),
             )
 
-    async def _list(self, work: str) -> None:
+    async def list_stored(self, work: str) -> None:
+        """Read which checkpoints the step or message *work* has, unless we know that already."""
         if work not in self._stored:
             listed = await self._retrying(
                 partial(self._table.list_checkpoints, self.step.record_name(work))
@@ -348,8 +382,10 @@ class StepCheckpoints:
             # checkpoints and added new ones.
             if work not in self._stored:
                 self._stored[work] = {}
-                for each in listed:
-                    self._remember(CheckpointId(work, *each))
+                for path, within, name, comes_first, scope, handles, begun in listed:
+                    stored = CheckpointId(work, path, within, name, comes_first, scope, handles)
+                    self._remember(stored)
+                    self._begun.update(begun)
 
     def _remember(self, stored: CheckpointId) -> None:
         self._stored[stored.work][stored.path] = stored
@@ -387,7 +423,7 @@ class StepCheckpoints:
             except Exception as error:
                 self._stop(error)
             await asyncio.sleep(_RETRY_PAUSE)
-            self._stop_if_ended()
+            self.stop_if_ended()
 
     def _stop(self, error: Exception) -> NoReturn:
         """Abort the step because of *error*, in a way that `except Exception` cannot catch."""
@@ -395,8 +431,9 @@ class StepCheckpoints:
             self.error = error
         self._refuse()
 
-    def _stop_if_ended(self) -> None:
-        is_cancelled = self._task is not None and self._task.cancelling() > 0
+    def stop_if_ended(self) -> None:
+        """Raise `CancelledError` if the step has ended."""
+        is_cancelled = self.task is not None and self.task.cancelling() > 0
         if self.has_ended or is_cancelled or self._system.closing:
             self._refuse()
 

@@ -108,6 +108,7 @@ class StoredDifference(NamedTuple):
         misfit: Why some replicas cannot replay the run; empty if no replica has reported that.
         misfit_by: The names of those replicas, separated by spaces.
         verbs: The commands that take effect on one of those replicas, as in `CodeMismatch`.
+        stop: As in `StepStuck`, for the step at *position*.
     """
 
     position: str = ""
@@ -116,6 +117,7 @@ class StoredDifference(NamedTuple):
     misfit: str = ""
     misfit_by: str = ""
     verbs: str = ""
+    stop: str = ""
 
     def dumps(self) -> str:
         return to_json(self._asdict()) if any(self) else ""
@@ -134,6 +136,7 @@ def difference_in(text: Any) -> StoredDifference | None:
             fields.get("misfit", ""),
             fields.get("misfit_by", ""),
             fields.get("verbs", ""),
+            fields.get("stop", ""),
         )
     except (ValueError, TypeError, KeyError, RecursionError):
         return None

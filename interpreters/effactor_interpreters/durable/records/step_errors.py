@@ -9,7 +9,16 @@ if TYPE_CHECKING:
 
 
 class StepStuck(Exception):
-    """The current code cannot complete a step, so the run is stuck. The message says why."""
+    """The current code cannot complete a step, so the run is stuck. The message says why.
+
+    Attributes:
+        stop: If the step was stopped before a new checkpoint, the identity of that stop. A `resume`
+            then lets the step pass it. See `performing/unreached_calls.py`.
+    """
+
+    def __init__(self, reason: str, *, stop: str = "") -> None:
+        super().__init__(reason)
+        self.stop = stop
 
 
 class OutcomeUnstorable(StepStuck):

@@ -16,6 +16,8 @@ from temporalio.client import AsyncActivityCancelledError
 from temporalio.service import RPCError, RPCStatusCode
 
 from effactor_interpreters.durable.performing.performer import LOG
+from effactor_interpreters.durable.records.formats import FIRST_FORMAT
+from effactor_interpreters.durable.records.step_errors import StepStuck
 from effactor_interpreters.durable.temporal.workflow_state import Heartbeat
 from effactor_interpreters.storage import checkpoints
 
@@ -23,6 +25,7 @@ if TYPE_CHECKING:
     from collections.abc import Container
 
     from effactor_interpreters.durable.temporal.connection import TemporalConnection
+    from effactor_interpreters.durable.temporal.workflow_state import StepItem
     from effactor_interpreters.storage.checkpoints import CheckpointRow, ListedCheckpoint
     from effactor_interpreters.storage.database import Database
 
@@ -41,14 +44,21 @@ def _prefix(connection: TemporalConnection) -> str:
 
 @final
 class TemporalCheckpoints:
-    """A `CheckpointTable` for one activity. Without a database it stores nothing, and warns.
+    """A `CheckpointTable` for one activity. Without a database, the run is stuck.
+
+    A run of format 6 instead stores nothing, and gets a warning.
 
     Attributes:
         has_progress: Whether this activity has stored a checkpoint.
     """
 
     def __init__(
-        self, connection: TemporalConnection, database: Database | None, run: str, token: bytes
+        self,
+        connection: TemporalConnection,
+        database: Database | None,
+        run: str,
+        token: bytes,
+        run_format: int,
     ) -> None:
         self.worker: str = ""
         self.has_progress: bool = False
@@ -56,8 +66,14 @@ class TemporalCheckpoints:
         self._database = database
         self._run = _prefix(connection) + run
         self._token = token
+        self._run_format = run_format
 
     async def list_checkpoints(self, work: str) -> list[ListedCheckpoint]:
+        if self._database is None and self._run_format > FIRST_FORMAT:
+            raise StepStuck(
+                "a step makes a checkpoint or runs an agent, which needs a database on Temporal; "
+                'give each worker the same Durable(..., store="postgresql://...")'
+            )
         if self._database is None:
             _warn_once(self._connection.path)
             return []
@@ -107,6 +123,15 @@ def _warn_once(path: str) -> None:
         'those of agents; write Durable(..., store="postgresql://...")',
         path,
     )
+
+
+async def record_resume(
+    connection: TemporalConnection, database: Database, run: str, step: StepItem, now: float
+) -> None:
+    """Let *step* pass the stop at which an operator has resumed its run."""
+    name = _prefix(connection) + run
+    record = partial(checkpoints.record_resume, name, step.position, step.stop, now)
+    await database.write(record, is_one_statement=True, is_repeatable=True)
 
 
 async def prune_checkpoints(

@@ -44,6 +44,7 @@ from effactor_interpreters.durable.records.events import (
 )
 from effactor_interpreters.durable.records.formats import format_of
 from effactor_interpreters.durable.records.step_errors import StepStuck
+from effactor_interpreters.durable.temporal.checkpoints import record_resume
 from effactor_interpreters.durable.temporal.children import ChildOrder
 from effactor_interpreters.durable.temporal.history import WorkflowReader
 from effactor_interpreters.durable.temporal.run_format import (
@@ -203,6 +204,7 @@ class Decider:
         self.raised = None
         self._cancelled_children = []
         try:
+            await self._record_resume(state, now)
             machine = await self.feed(state, now)
             if was_stuck:
                 machine.continue_after_stuck(now)
@@ -224,6 +226,13 @@ class Decider:
         self._decisions = state.decisions + 1
         self._decided_at = now
         return decision
+
+    async def _record_resume(self, state: WorkflowState, now: float) -> None:
+        """If an operator has resumed a step before a new checkpoint, let it pass that stop."""
+        item = state.resumed_stop()
+        worker = self._worker
+        if item is not None and worker.database is not None:
+            await record_resume(worker.connection, worker.database, self.run, item, now)
 
     # ------------------------------------------------------------ feeding events to the program
 

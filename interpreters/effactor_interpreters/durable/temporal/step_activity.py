@@ -77,6 +77,7 @@ class _Performed(NamedTuple):
     fate: StepFate
     body: str = ""
     traceback: str = ""
+    stop: str = ""
 
 
 _StepWork: TypeAlias = Callable[[], Coroutine[Any, Any, _Performed]]
@@ -148,7 +149,11 @@ class StepActivity:
         if queued_for < worker_age:
             await _confirm_if_late(info)
             checkpoints = TemporalCheckpoints(
-                self._worker.connection, self._worker.database, run_of(key), info.task_token
+                self._worker.connection,
+                self._worker.database,
+                run_of(key),
+                info.task_token,
+                run_format,
             )
             work = partial(self._perform_in_system, key, operation, checkpoints)
             if label.get("losses", 0) >= _SUSPECT_LOSSES:
@@ -174,6 +179,7 @@ class StepActivity:
             at=at,
             has_waited=has_waited,
             traceback=performed.traceback,
+            stop=performed.stop,
             format=format_of(events),
         )
 
@@ -241,7 +247,8 @@ class StepActivity:
             return _Performed("unstorable", str(stuck))
         except (Undecodable, StepStuck) as stuck:
             self._worker.refused.add(key)
-            return _Performed("refused", str(stuck))
+            stop = stuck.stop if isinstance(stuck, StepStuck) else ""
+            return _Performed("refused", str(stuck), stop=stop)
         except StoreFailed as error:
             if activity.info().attempt == 1:
                 LOG.error("the step %s tries again each second: %s", quoted(key), error)

@@ -172,6 +172,7 @@ class StepItem(NamedTuple):
         has_progress: Whether a lost step had stored checkpoints.
         traceback: The formatted traceback, if any, in case another worker processes the outcome.
         format: The format version that a release must support to read the outcome.
+        stop: For "refused", as in `StepStuck`.
     """
 
     position: str
@@ -182,6 +183,7 @@ class StepItem(NamedTuple):
     has_progress: bool = False
     traceback: str = ""
     format: int = FIRST_FORMAT
+    stop: str = ""
 
     @classmethod
     def of_result(cls, position: str, result: RawValue) -> Self:
@@ -202,6 +204,7 @@ class StepItem(NamedTuple):
             has_waited,
             traceback=traceback,
             format=format_in_label(label),
+            stop=str(label.get("stop", "")),
         )
 
     @classmethod
@@ -494,6 +497,20 @@ class WorkflowState:
                 return item
             if isinstance(item, CancelItem) and held.is_interruptible:
                 return item
+        return None
+
+    def resumed_stop(self) -> StepItem | None:
+        """Return the step that was stopped before a new checkpoint, if a `resume` has followed.
+
+        If several steps were refused, the operator has seen the reason of the first.
+        """
+        refused: dict[str, StepItem] = {}
+        for item in self.inbox.values():
+            if isinstance(item, StepItem) and item.fate == "refused":
+                refused[item.position] = item
+            elif isinstance(item, RepairItem) and item.event is None and refused:
+                first = next(refused[each] for each in self.in_flight if each in refused)
+                return first if first.stop else None
         return None
 
     def user_signals(self) -> list[SignalItem]:
