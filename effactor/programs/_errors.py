@@ -261,7 +261,7 @@ class RunStuck(EffactorError):
     Attributes:
         id: The id of the run.
         reason: What was raised or does not fit, and how to fix it.
-        position: Where in the program, as in the key of a step, such as `"2.1.0"`; empty if the
+        position: Where in the program, as the journal numbers it, such as `"2.1.0"`; empty if the
             problem is not at a particular step. The *reason* has the number that
             `effactor runs show` lists.
         stored: What the journal has there, if the code differs from it; otherwise empty.

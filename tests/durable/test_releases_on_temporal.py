@@ -23,7 +23,7 @@ from waiting import eventually, until
 
 from effactor.errors import RunStuck, RunTooNew
 from effactor_interpreters.durable.records import formats
-from effactor_interpreters.durable.records.formats import FIRST_FORMAT, needs_later_release
+from effactor_interpreters.durable.records.formats import START_FORMAT, needs_later_release
 from effactor_interpreters.durable.temporal import memo
 from effactor_interpreters.durable.temporal.connection import TemporalConnection
 from effactor_interpreters.durable.temporal.decider import Decider
@@ -134,7 +134,7 @@ async def test_a_rollback_holds_up_only_the_runs_that_have_used_something_new(
         for run in plain, new, cancelled, plain_child, new_child:
             await queue.waits(run)
     for run in plain, plain_child, plain_parent:
-        assert await queue.format(run) == FIRST_FORMAT
+        assert await queue.format(run) == START_FORMAT
     for run in new, cancelled, new_parent, new_child:
         assert await queue.format(run) == LATER_FORMAT
     journal = (await (await queue.reader(new)).workflow_state()).journal
@@ -202,7 +202,7 @@ async def test_a_later_client_can_raise_the_format(queue: Queue, new_kind: str) 
 
 def test_the_result_of_a_step_raises_the_format_and_never_lowers_it() -> None:
     state = WorkflowState()
-    for run_format in LATER_FORMAT, FIRST_FORMAT:
+    for run_format in LATER_FORMAT, START_FORMAT:
         state.receive_step(StepItem.of_result("0", payload_of("null", format=run_format)))
         assert state.format == LATER_FORMAT
 

@@ -34,7 +34,7 @@ if TYPE_CHECKING:
 
 _CLEANUP: Final = "cleanup"
 _CLEANUP_ENDING: Final = f',"{_CLEANUP}"]'
-_RECORDED_FORMAT: Final = re.compile(rf'\}},([0-9]+)(?:,"{_CLEANUP}")?\]\Z')
+_RECORDED_FORMAT: Final = re.compile(rf',([0-9]+)(?:,"{_CLEANUP}")?\]\Z')
 _LONGEST_ENDING: Final = 30  # in characters; the format and the mark of a cleanup fit into it
 # How many arguments the text of a call shows. On Temporal the text travels with the arguments, and
 # a child whose start is too large would wait for ever.
@@ -62,7 +62,7 @@ class ProgramCall(NamedTuple):
         digest: A hash that is equal for equal calls, whether arguments are positional or keywords.
         body: An encoded list of the run's seed, the arguments, and the tracing headers. The
             run's format follows them, from `with_start_format` on. If a cleanup has started the
-            run, the list ends with "cleanup". A later release may add items after the headers.
+            run, the list ends with "cleanup". A later release may add items before the format.
     """
 
     name: str
