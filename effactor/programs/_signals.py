@@ -49,9 +49,8 @@ def free_wait_for_signal(name: str, type: Any = Any) -> Program[Any]:  # noqa: A
     once. If the wait is interrupted, for example by a timeout, the signal is left for the next
     `free_wait_for_signal`.
 
-    Only signals of one name keep their order. A `race` of two names can take its first branch
-    although the other signal came earlier. So use one name for one decision, as in
-    `free_wait_for_signal("decision", Literal["approve", "reject"])`.
+    Signals of one name are received in their order. If the branches of a `race` wait for several
+    signals that have already arrived, the oldest signal wins, and the others stay for later waits.
 
     With a *type*, JSON data is converted to it: `"paid"` to the member of an enum, a dict to a
     dataclass. Any other value must have the type already. A signal that does not fit is logged and

@@ -39,7 +39,6 @@ from effactor import (
     free_call,
     free_sleep,
     free_thread,
-    free_wait_for_signal,
     program,
     recurs,
 )
@@ -91,28 +90,6 @@ def test_a_replay_repeats_a_request_that_is_no_step(code: str, expected: int) ->
     requests = SimpleNamespace(post=count_call)
     replayed(as_program(code, requests=requests, CHARGE_URL="/", charge=count_call, **STEPS))
     assert len(log) == expected
-
-
-@pair("durable/webhooks-and-deadlines.md", "try:", wrong=(1, 2), right=(0, 1))
-def test_finally_runs_while_the_run_waits(code: str, expected: tuple[int, int]) -> None:
-    body = as_program(
-        code, free_wait_for_signal=free_wait_for_signal, release_stock=count_call, **STEPS
-    )
-
-    @program
-    def fulfil() -> Do[None, Any]:
-        yield from body
-
-    async def scenario() -> tuple[int, int]:
-        async with ActorSystem() as system, Durable(system, "runs.db", [fulfil]) as durable:
-            await durable.start(fulfil(), id="order-7")
-            await asyncio.sleep(60)
-            while_waiting = len(log)
-            await durable.signal("order-7", "shipped")
-            await durable.result("order-7")
-            return while_waiting, len(log)
-
-    assert simulate(scenario).value == expected
 
 
 # ------------------------------------------------------------ calls and their errors

@@ -286,8 +286,8 @@ def receive_signal(operation: Signal[Any], fiber: Fiber) -> Any:
         is_oldest = not fiber.owner.coordination.has_signal_before(entry.serial)
         if is_oldest and race.signal_order.admits(fiber):
             return None
-        held = HeldSignal(fiber, describe(), value, partial(give_back, entry))
-        race.signal_order.hold(entry.serial, held)
+        held = HeldSignal(fiber, entry.serial, value, partial(give_back, entry), describe)
+        race.signal_order.hold(held)
         return held
 
     def serve(entry: QueueEntry) -> None:

@@ -16,6 +16,7 @@ Rejected:
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from heapq import heappop, heappush
 from typing import TYPE_CHECKING, Final, final
 
@@ -35,33 +36,34 @@ _MAX_TURNS: Final = 100
 
 
 @final
+@dataclass(eq=False, repr=False)
 class HeldSignal:
     """A fiber's wait for a signal that it has taken from its queue, but may not have yet.
 
     Attributes:
+        serial: The signal's place in the order of sending.
+        give_back: Puts the signal back into its queue.
         after_release: Called once the fiber has been resumed with the signal.
     """
 
-    def __init__(
-        self, fiber: Fiber, text: str, value: object, give_back: Callable[[], None]
-    ) -> None:
-        self.fiber: Final = fiber
-        self.after_release: Callable[[], None] | None = None
-        self._text = text
-        self._value = value
-        self._give_back = give_back
+    fiber: Fiber
+    serial: int
+    value: object
+    give_back: Callable[[], None]
+    describe: Callable[[], str]
+    after_release: Callable[[], None] | None = None
+
+    def __lt__(self, other: HeldSignal) -> bool:
+        return self.serial < other.serial
 
     def release(self) -> None:
-        self.fiber.resume(self._value, self._give_back)
+        self.fiber.resume(self.value, self.give_back)
         if self.after_release is not None:
             self.after_release()
 
     def _cancel_wait(self) -> bool:
-        self._give_back()
+        self.give_back()
         return True
-
-    def describe(self) -> str:
-        return self._text
 
 
 @final
@@ -70,7 +72,7 @@ class SignalOrder:
 
     def __init__(self, race: BranchGroup) -> None:
         self._race = race
-        self._held: list[tuple[int, HeldSignal]] = []  # a heap, by the order of sending
+        self._held: list[HeldSignal] = []  # a heap
         self._last_receiver: Fiber | None = None
         self._turns = 0
 
@@ -81,11 +83,10 @@ class SignalOrder:
         self._last_receiver = fiber
         return True
 
-    def hold(self, serial: int, signal: HeldSignal) -> None:
-        """Release *signal* later. *serial* is its place in the order of sending."""
+    def hold(self, signal: HeldSignal) -> None:
         if not self._held:
             self._release_after_ready_fibers()
-        heappush(self._held, (serial, signal))
+        heappush(self._held, signal)
 
     def _is_other_receiver_busy(self, fiber: Fiber) -> bool:
         """Return whether another branch has got the last signal, and may be about to win."""
@@ -106,7 +107,7 @@ class SignalOrder:
         if self._turns >= _MAX_TURNS or not _has_ready_fiber(self._race.branches()):
             self._turns = 0
             while self._held:
-                _, signal = heappop(self._held)
+                signal = heappop(self._held)
                 if signal.fiber.pending is signal:  # otherwise the fiber was interrupted
                     self._last_receiver = signal.fiber
                     signal.release()

@@ -56,7 +56,8 @@ class HeldException(NamedTuple):
         key: That step's idempotency key.
         retry_position: If a `retry` ran out of attempts, the position at which it ended.
         is_interruptible: Whether `cancel` can interrupt the run here. It cannot in a finalizer.
-        is_resumable: Whether `resume` has a step, an attempt or a timeout to repeat.
+        is_resumable: Whether `resume` has a step, an attempt or a timeout to repeat, or can
+            continue after a step that has changed its arguments.
         limits: The limit's name for each permit that the run holds or is waiting for.
         children: The ids of the child runs that the run is waiting for.
         is_in_cleanup: Whether a cleanup raised it. `fail` would then skip the rest of the cleanup.
@@ -115,6 +116,9 @@ class HeldException(NamedTuple):
             reaction.interrupts = True
         elif self.retry_position:
             reaction.granted_retries.append(self.retry_position)
+        elif reaction.has_changed_arguments:
+            reaction.has_changed_arguments = False
+            reaction.was_held = True
         return event._replace(reaction=reaction.dumps())
 
     def dumps(self) -> str:
