@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Final, final
 
 from typing_extensions import override
 
+from effactor.programs._runs import other_call_error
 from effactor_interpreters.durable.performing.metrics import run_metrics_of
 from effactor_interpreters.durable.records.programs import ProgramCall, Programs
 from effactor_interpreters.fibers.fiber import Fiber
@@ -43,9 +44,12 @@ class OpenDurable:
     grace_period: float
     programs: Programs
 
-    async def start(self, run: str, encoded: list[str]) -> None:
-        """Start a run unless one with this id exists, and return once it is stored."""
-        await self.engine.start(run, record_from(ProgramCall, encoded))
+    async def start(self, run: str, encoded: list[str], is_id_chosen: bool, /) -> None:  # noqa: FBT001
+        """Start a run from the outbox: see `RunStarter`."""
+        call = record_from(ProgramCall, encoded)
+        started = await self.engine.start(run, call)
+        if is_id_chosen and call.differs_from(started.digest):
+            raise other_call_error(run)
 
     async def suspend(self, seconds: float) -> None:
         """Stop starting steps, and wait up to *seconds* for the running steps to finish."""

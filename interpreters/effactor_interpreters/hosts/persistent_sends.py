@@ -17,6 +17,8 @@ from effactor.actors._ask_tell_stop import free_tell
 from effactor.actors._envelope import Middleware
 from effactor.programs._runs import free_start
 from effactor.topics._operations import free_publish
+from effactor_interpreters.runtime.persistence.encoding import encoding_of
+from effactor_interpreters.runtime.state.ask_ids import numbering_asks
 from effactor_interpreters.runtime.state.held_sends import (
     HELD_SENDS,
     holding_sends,
@@ -64,7 +66,8 @@ class PassSendsHome(Middleware):
         # handler. So we need not hold back the messages that the handler sends.
         if not envelope.call:
             return await next_fn(ctx, message)
-        with holding_sends(_SendsOfCall(self._link, envelope)):
+        digest = encoding_of(envelope.cell.system).values.loose_digest(envelope.message)
+        with holding_sends(_SendsOfCall(self._link, envelope)), numbering_asks(envelope, digest):
             return await next_fn(ctx, message)
 
 

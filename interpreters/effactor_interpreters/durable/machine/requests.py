@@ -70,6 +70,7 @@ from effactor_interpreters.durable.records.steps import (
     advice_for_unstorable,
     is_call,
     is_immutable,
+    needs_owners,
     shown_arguments,
 )
 from effactor_interpreters.fibers.attempts import begin_step
@@ -588,7 +589,8 @@ class Requests:
         identity = _ALL_STEPS[class_of(operation)](operation, self._values)
         encoded = ""
         try:
-            digest = self._values.strict_digest(identity.arguments)
+            with_owners = self.format > FIRST_FORMAT and needs_owners(operation, self._values)
+            digest = self._values.strict_digest(identity.arguments, with_owners=with_owners)
             # A replayed step has usually ended, so it need not be sent again.
             is_new = not self._run.event.is_settled
             if self._encode_step and is_new and class_of(operation) in _SENT_TO_WORKERS:

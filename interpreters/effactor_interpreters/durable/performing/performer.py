@@ -6,6 +6,7 @@ import asyncio
 import math
 from collections.abc import Mapping
 from dataclasses import replace
+from functools import partial
 from inspect import signature
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast, final
 
@@ -33,6 +34,7 @@ from effactor.topics._errors import Undecodable, Unencodable
 from effactor_interpreters.durable.performing.checkpoints import RepeatStep, StepCheckpoints
 from effactor_interpreters.durable.performing.metrics import run_metrics_of
 from effactor_interpreters.durable.performing.traces import continued_with_links
+from effactor_interpreters.durable.records.formats import FIRST_FORMAT
 from effactor_interpreters.durable.records.step_errors import OutcomeUnstorable, StepStuck
 from effactor_interpreters.durable.records.steps import why_arguments_do_not_fit
 from effactor_interpreters.fibers.context_variables import using_values
@@ -155,8 +157,10 @@ class Performer:
         if self._system.closing:
             raise asyncio.CancelledError
         trace = continued_with_links(self._system.carrier, step.trace)
-        work = KeyedWork(step.key, self._values.digest, checkpoints)
+        digest = partial(self._values.digest, with_owners=step.format > FIRST_FORMAT)
+        work = KeyedWork(step.key, digest, checkpoints)
         work.seed = step.seed
+        work.is_of_format_6 = step.format == FIRST_FORMAT
         task = asyncio.current_task()
         execution = ScopeExecution(needs_task=isinstance(step.operation, Call))
         try:

@@ -10,8 +10,10 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
 
 from typing_extensions import override
 
+from effactor._internal.fields import fields
 from effactor._internal.quoting import class_of, quoted
 from effactor.actors._ask_tell_stop import Ask, AskEphemeral, Stop, Tell
+from effactor.actors._methods import is_method_message
 from effactor.actors._spawn_join_watch import Join, Lookup
 from effactor.programs._call import Call, is_transaction
 from effactor.programs._effects import Perform
@@ -231,6 +233,17 @@ STEPS: Final[dict[type[Any], Callable[[Any, Values], Identity]]] = {
     Join: lambda step, _: Identity(f"join {step.ref.path}", None),
 }
 """Maps each step class to a function that returns the name and arguments that a replay compares."""
+
+
+def needs_owners(operation: Any, values: Values) -> bool:
+    """Return whether the digest of a step must name the actors of its `@actormethod`s.
+
+    The receiver of a message tells whose method it is, so that may move to a base class.
+    """
+    is_send = class_of(operation) in {Ask, Tell, AskEphemeral}
+    if is_send and is_method_message(class_of(operation.message)):
+        return values.has_methods(fields(operation.message))
+    return True
 
 
 def why_arguments_do_not_fit(call: Call[Any]) -> str:

@@ -110,9 +110,10 @@ _INSERT_SIGNAL: Final = """
     INSERT INTO effactor_requests (run, at, kind, name, body, link, key, seed)
     SELECT $1, $2, 'signal', $3, $4, $5, $6, $7
 """
+# With NOT EXISTS, Postgres may scan all keys, in the hope of an early match.
 _INSERT_USUAL_SIGNAL: Final = f"""{_INSERT_SIGNAL}
     WHERE EXISTS (SELECT 1 FROM effactor_runs WHERE id = $1 AND state IN ('running', 'stuck'))
-        AND NOT EXISTS ({_uses_of_key("$8", "$6")})
+        AND (SELECT count(*) FROM ({_uses_of_key("$8", "$6")}) AS uses) = 0
     RETURNING 1
 """  # noqa: S608 - of constants
 _READ_RECEIVER: Final = f"""

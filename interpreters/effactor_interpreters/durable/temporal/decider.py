@@ -14,10 +14,12 @@ Invariants:
 from __future__ import annotations
 
 import asyncio
+from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final, NamedTuple, final
 
 from effactor._internal.quoting import quoted
+from effactor.programs._runs import other_call_error
 from effactor.programs._signals import is_reserved
 from effactor.topics._errors import Unencodable
 from effactor_interpreters.durable.engine import (
@@ -33,6 +35,8 @@ from effactor_interpreters.durable.performing.run_steps import (
     ReturnPermit,
     StartRun,
     TakePermit,
+    compares_call,
+    died,
     run_to_start,
     succeeded,
 )
@@ -44,6 +48,7 @@ from effactor_interpreters.durable.records.events import (
 )
 from effactor_interpreters.durable.records.formats import format_of
 from effactor_interpreters.durable.records.step_errors import StepStuck
+from effactor_interpreters.durable.temporal import memo
 from effactor_interpreters.durable.temporal.checkpoints import record_resume
 from effactor_interpreters.durable.temporal.children import ChildOrder
 from effactor_interpreters.durable.temporal.history import WorkflowReader
@@ -244,6 +249,7 @@ class Decider:
         self._fed = []
         if machine is None or not self._is_up_to_date(state):
             machine = await self._replay(state, now)
+        refusals = await self._refused_starts(state)
         for item_id, item in state.inbox.items():
             number = machine.next_number
             self._sources[number] = item_id
@@ -252,6 +258,9 @@ class Decider:
                 machine.signal(item.name, item.body, now, item.link, is_foreign=item.is_foreign)
             elif isinstance(item, CancelItem):
                 machine.cancel(now)
+            elif item_id in refusals:
+                self._sources[number] = ""  # the event has another body than the item
+                machine.complete(item_id, refusals[item_id], now)
             elif isinstance(item, StepItem) and _is_outcome(state, item):
                 self._complete(machine, item, now)
             # If the event number has not advanced, the state machine ignored this inbox item. So do
@@ -263,6 +272,22 @@ class Decider:
             if step.position in state.inbox:
                 self._check_repetition(machine, step, state)
         return machine
+
+    async def _refused_starts(self, state: WorkflowState) -> dict[str, StepOutcome]:
+        """Return the outcome of each `free_start` whose id belongs to another call, by position."""
+        refusals: dict[str, StepOutcome] = {}
+        for item in list(state.inbox.values()):
+            if not isinstance(item, StepItem) or item.unstarted is None:
+                continue
+            step = self._steps.get(item.position)
+            if step is None or not compares_call(step) or not _is_outcome(state, item):
+                continue
+            with suppress(LookupError):  # the other run was deleted meanwhile
+                other = await self._worker.connection.describe(item.unstarted.id)
+                if item.unstarted.call.differs_from(await other.memo_value(memo.DIGEST, "")):
+                    values = self._worker.environment.programs.values
+                    refusals[item.position] = died(values, other_call_error(other.id))
+        return refusals
 
     def _is_up_to_date(self, state: WorkflowState) -> bool:
         if state.last is None or START in state.inbox:

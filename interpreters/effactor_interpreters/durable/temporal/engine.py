@@ -68,6 +68,7 @@ from effactor_interpreters.durable.temporal.run_format import (
     is_too_new,
     why_unreadable,
 )
+from effactor_interpreters.durable.temporal.signal_keys import SignalSender
 from effactor_interpreters.durable.temporal.worker import TemporalWorker
 from effactor_interpreters.durable.temporal.workflow_state import (
     REPAIR,
@@ -75,7 +76,6 @@ from effactor_interpreters.durable.temporal.workflow_state import (
     RepairItem,
     SignalItem,
     StartItem,
-    digest_of_key,
 )
 from effactor_interpreters.fibers.synchronous import SECOND
 from effactor_interpreters.storage.errors import StoreFailed
@@ -120,6 +120,7 @@ _POLLS_FOR_A_DECISION: Final = 150
 _LISTING_DELAY: Final = 2.0  # how many seconds a new run may need to appear in Temporal's lists
 # How many stuck runs we recheck each time the metrics are read. Each run costs two requests.
 _MAX_RECHECKED_STUCK_RUNS: Final = 100
+_CHILDREN_AT_ONCE: Final = 20  # how many children `cancel` reads concurrently
 
 
 @final
@@ -138,6 +139,7 @@ class TemporalEngine:
         self._limits: StoredLimits | None = None  # None unless the worker has a `store=`
         self._background: list[asyncio.Task[None]] = []
         self._awaited = Counter[str]()
+        self._signals = SignalSender(self._connection)
 
     # ------------------------------------------------------------ starting and stopping the worker
 
@@ -414,17 +416,7 @@ class TemporalEngine:
         Return False if the run ended before the signal was stored. A second signal with the same
         *key* is ignored.
         """
-        # `describe` raises for an unknown id. So any later `LookupError` means that the run has
-        # ended.
-        if _state_of(await self._connection.describe(run)) == "running":
-            with suppress(LookupError):
-                async with self._connection.workflow(run) as handle:
-                    await handle.signal(name, SignalItem(name, body, link=link).payload(key))
-                return True
-        if key is None:
-            return False
-        reader = await WorkflowReader.of(self._connection, run)
-        return digest_of_key(key) in (await reader.workflow_state()).signal_keys
+        return await self._signals.send(run, SignalItem(name, body, link=link), key)
 
     async def cancel(self, run: str) -> bool:
         """Store a cancellation; return False if the run has ended."""
@@ -432,7 +424,9 @@ class TemporalEngine:
         stored = _state_without_history(reader)
         with suppress(RunTooNew):  # cancel anyway; a worker with a later release will act on it
             await reader.check_format()
-            stored = await self._state_with_descendants(reader)
+            stored = await _stored_state(reader)
+            if stored.state == "running":
+                stored = stored._replace(stuck_descendants=await self._all_stuck_below(reader))
         if stored.state not in {"running", "stuck"}:
             return False
         stored.check_can_be_cancelled()
@@ -443,6 +437,27 @@ class TemporalEngine:
             return False
         stored.check_cancellation_not_blocked()
         return True
+
+    async def _all_stuck_below(self, parent: WorkflowReader) -> list[RunStuck]:
+        """List the stuck runs that *parent* awaits, also while it reacts to an earlier `cancel`."""
+        errors: list[RunStuck] = []
+        children = _awaited_children(parent)
+        for first in range(0, len(children), _CHILDREN_AT_ONCE):
+            batch = children[first : first + _CHILDREN_AT_ONCE]
+            for of_child in await asyncio.gather(*map(self._all_stuck_from, batch)):
+                errors += of_child
+        return errors
+
+    async def _all_stuck_from(self, run: str) -> list[RunStuck]:
+        with suppress(LookupError, RunTooNew):  # the run has not started yet, or is unreadable
+            reader = await self._checked_reader(run)
+            stored = await _stored_state(reader)
+            if stored.held is not None:
+                return [RunRaised(run, stored.held)]
+            if stored.misfit:
+                return [CodeMismatch(run, stored.misfit).allowing(stored.verbs)]
+            return await self._all_stuck_below(reader)
+        return []
 
     async def _state_with_descendants(self, reader: WorkflowReader) -> StoredState:
         stored = await _stored_state(reader)

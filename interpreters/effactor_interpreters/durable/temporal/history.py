@@ -63,6 +63,7 @@ STUCK: Final = "RunStuck"
 _LOCAL_ACTIVITY: Final = "core_local_activity"
 _EVENTS_PER_YIELD: Final = 200  # we yield to the event loop after this many events
 _LATEST_EVENTS: Final = 30  # the page size for reading a history backwards
+_LARGEST_PAGE: Final = 1000
 # How many workflow tasks may fail before the run counts as stuck. We tolerate a few failures,
 # because the worker may just be slow.
 _TOLERATED_TASK_FAILURES: Final = 3
@@ -151,6 +152,13 @@ class LatestDecision(NamedTuple):
         if self.is_repaired or is_interrupted or decision.alarm is not None:
             return None
         return decision.held
+
+
+class SeenKeys(NamedTuple):
+    """The first use of each key up to the event *last_event*, as in `WorkflowState.signal_keys`."""
+
+    keys: dict[str, str | None]
+    last_event: int
 
 
 class _ScheduledActivity(NamedTuple):
@@ -408,11 +416,32 @@ class WorkflowReader:
                 break
         return LatestDecision(decision, names[::-1], is_repaired, is_cancelled, has_ended_child)
 
-    async def _events_backwards(self) -> AsyncIterator[HistoryEvent]:
+    async def keys_after(self, event_id: int) -> SeenKeys:
+        """Read the keys of the signals that follow the event *event_id* in the history."""
+        keys: dict[str, str | None] = {}
+        last_event = event_id
+        page_size = min(
+            max(self.description.history_length - event_id, _LATEST_EVENTS), _LARGEST_PAGE
+        )
+        async for event in self._events_backwards(page_size):
+            if event.event_id <= event_id:
+                break
+            last_event = max(last_event, event.event_id)
+            if event.event_type == EventType.EVENT_TYPE_WORKFLOW_EXECUTION_SIGNALED:
+                alone = WorkflowState()
+                await self._add(event, alone, {})
+                keys |= alone.signal_keys
+            elif event.event_type == EventType.EVENT_TYPE_WORKFLOW_EXECUTION_STARTED:
+                keys |= (await self._first_state(event)).signal_keys
+        return SeenKeys(keys, last_event)
+
+    async def _events_backwards(
+        self, page_size: int = _LATEST_EVENTS
+    ) -> AsyncIterator[HistoryEvent]:
         request = GetWorkflowExecutionHistoryReverseRequest(
             namespace=self._connection.namespace,
             execution=self.description.raw_info.execution,
-            maximum_page_size=_LATEST_EVENTS,
+            maximum_page_size=page_size,
         )
         while True:
             async with self._connection.client() as client:

@@ -8,7 +8,7 @@ Invariants:
 * An item stays in the inbox until a decision has consumed it, so a stuck run loses no item.
 * A decision refers to the item that has each event's body, so no outcome is stored twice.
 * A signal with a key that we have seen before is dropped. The keys carry over to the run's next
-  workflow.
+  workflow. What else we note about a key is only for the senders: see `signal_keys`.
 * The only reserved signals that we accept from outside are well-formed permit grants and repairs.
 
 Items and decisions are a file format, because they are in the histories of runs. A label is a JSON
@@ -32,6 +32,7 @@ from effactor_interpreters.durable.performing.run_steps import exit_signal
 from effactor_interpreters.durable.records.events import PERMIT_SIGNAL, JournalEvent, to_json
 from effactor_interpreters.durable.records.formats import FIRST_FORMAT, format_of
 from effactor_interpreters.durable.records.programs import ProgramCall
+from effactor_interpreters.durable.records.signal_marks import signals_set_aside
 from effactor_interpreters.durable.temporal.children import COMMAND_BYTES, ChildOrder
 from effactor_interpreters.durable.temporal.payloads import label_of, payload_of, text_in, unpacked
 from effactor_interpreters.durable.temporal.run_format import (
@@ -64,6 +65,8 @@ IN_JOURNAL: Final = "journal"  # the `DecidedEvent.source` of an event that is a
 # https://github.com/temporalio/temporal/pull/4326
 _CARRIED_KEYS: Final = 10_000
 _KEY_DIGEST_BYTES: Final = 10
+_NAME_DIGEST_BYTES: Final = 3
+SET_ASIDE: Final = "-"  # the value in `WorkflowState.signal_keys` for a signal that was set aside
 # The maximum length of a signal's tracing link. We ignore longer links, because any client can send
 # one, and every later step would copy it.
 _LONGEST_LINK: Final = 1000
@@ -83,13 +86,14 @@ class SignalItem(NamedTuple):
     """The inbox item for a signal.
 
     *is_foreign* means that `Durable.signal` did not send it. *link* points to the sender's tracing
-    span.
+    span. *key_digest* is the hash of the key with which it has arrived, if any.
     """
 
     name: str
     body: str
     is_foreign: bool = False
     link: str = ""
+    key_digest: str = ""
 
     @property
     def format(self) -> int:
@@ -104,6 +108,7 @@ class SignalItem(NamedTuple):
             signal=self.name,
             is_foreign=self.is_foreign,
             key=digest,
+            had_key=self.key_digest or None,
             link=self.link,
             format=self.format,
         )
@@ -112,6 +117,11 @@ class SignalItem(NamedTuple):
 def digest_of_key(key: str) -> str:
     """Return the short hash under which we remember a signal's idempotency key."""
     return blake2b(key.encode(errors="surrogatepass"), digest_size=_KEY_DIGEST_BYTES).hexdigest()
+
+
+def digest_of_name(name: str) -> str:
+    """Return the short hash of a signal's name that we remember with its key."""
+    return blake2b(name.encode(errors="surrogatepass"), digest_size=_NAME_DIGEST_BYTES).hexdigest()
 
 
 class CancelItem(NamedTuple):
@@ -173,6 +183,7 @@ class StepItem(NamedTuple):
         traceback: The formatted traceback, if any, in case another worker processes the outcome.
         format: The format version that a release must support to read the outcome.
         stop: For "refused", as in `StepStuck`.
+        unstarted: The child that this step has not started, because its id exists.
     """
 
     position: str
@@ -184,6 +195,7 @@ class StepItem(NamedTuple):
     traceback: str = ""
     format: int = FIRST_FORMAT
     stop: str = ""
+    unstarted: ChildOrder | None = None
 
     @classmethod
     def of_result(cls, position: str, result: RawValue) -> Self:
@@ -379,6 +391,9 @@ class WorkflowState:
         last: The latest decision, without its events and steps.
         signals: How many signals have arrived.
         signal_keys: The hashes of the signals' keys, including from before `Again`; oldest first.
+            Each maps to the hash of its signal's name, to `SET_ASIDE`, or to None if a worker of
+            format 6 has carried it over.
+        keys_of_events: The hash of the key of each signal in the journal, by its event number.
         starting: The child workflows that are being started, by id.
         children: Maps the id of each running child to whether it is awaited.
         tickets: The permit tickets that the run has requested and may not have returned.
@@ -393,7 +408,8 @@ class WorkflowState:
     decisions: int = 0
     last: WorkflowDecision | None = None
     signals: int = 0
-    signal_keys: dict[str, None] = field(default_factory=dict[str, None])
+    signal_keys: dict[str, str | None] = field(default_factory=dict[str, str | None])
+    keys_of_events: dict[int, str] = field(default_factory=dict[int, str])
     starting: dict[str, ChildOrder] = field(default_factory=dict[str, ChildOrder])
     children: dict[str, bool] = field(default_factory=dict[str, bool])
     tickets: set[str] = field(default_factory=set[str])
@@ -420,7 +436,8 @@ class WorkflowState:
         for carried in inputs[1:]:
             label = label_of(carried)
             if "are_keys" in label:
-                state.signal_keys = dict.fromkeys(unpacked(carried))
+                keys = unpacked(carried)  # format 6 has a list
+                state.signal_keys = dict.fromkeys(keys) if type(keys) is list else keys
             else:
                 state.receive_signal(str(label.get("signal")), [carried])
         return state
@@ -430,7 +447,7 @@ class WorkflowState:
 
         The run then still knows these keys after it restarts with `Again`.
         """
-        latest = list(self.signal_keys)[-_CARRIED_KEYS:]
+        latest = dict(list(self.signal_keys.items())[-_CARRIED_KEYS:])
         return [payload_of(to_json(latest), are_keys=True)] if latest else []
 
     def snapshot(self) -> WorkflowState:
@@ -469,7 +486,8 @@ class WorkflowState:
         if isinstance(key, str):
             if key in self.signal_keys:
                 return
-            self.signal_keys[key] = None
+            self.signal_keys[key] = digest_of_name(name)
+        item = item._replace(key_digest=str(key or label.get("had_key") or ""))
         self.signals += 1
         self.inbox[f"signal {self.signals}"] = item
         self.format = max(self.format, format_in_label(label))
@@ -523,7 +541,9 @@ class WorkflowState:
         order = self.starting.pop(child)
         if answer == "started":
             self.children[child] = order.is_awaited
-        self.receive_step(StepItem(order.position, "outcome", order.outcome(answer)))
+        unstarted = order if answer == "exists" else None
+        outcome = order.outcome(answer)
+        self.receive_step(StepItem(order.position, "outcome", outcome, unstarted=unstarted))
 
     def receive_exit(self, child: str, body: str) -> None:
         """Record that *child* has ended with the encoded outcome *body*."""
@@ -552,6 +572,7 @@ class WorkflowState:
                 self.journal.append(event._replace(body=self.inbox[source].body))
             else:
                 self.journal.append(event)
+            self._follow_key(self.inbox.get(source), event)
         for item_id in decision.taken:
             item = self.inbox.pop(item_id)
             step = self.in_flight.pop(item_id, None)
@@ -580,18 +601,30 @@ class WorkflowState:
         if decision.again is not None:
             self._begin_again(decision.again, decision.unread)
 
+    def _follow_key(self, source: WorkflowItem | None, event: JournalEvent) -> None:
+        """Note the key of a new signal, and mark the keys of those that *event* has set aside."""
+        if isinstance(source, SignalItem) and source.key_digest:
+            self.keys_of_events[event.number] = source.key_digest
+        for number in signals_set_aside(event):
+            if number in self.keys_of_events:
+                self.signal_keys[self.keys_of_events[number]] = SET_ASIDE
+
     def _begin_again(self, call: ProgramCall, unread: list[int]) -> None:
         inbox: dict[str, WorkflowItem] = {START: StartItem(call.name, call.body)}
         for number in unread:
             event = self.journal[number]
             item_id = f"unread {number}"
             if event.kind == "signal":
-                inbox[item_id] = SignalItem(event.key, event.body, link=event.detail)
+                key = self.keys_of_events.get(number, "")
+                inbox[item_id] = SignalItem(
+                    event.key, event.body, link=event.detail, key_digest=key
+                )
             else:
                 inbox[item_id] = CancelItem()
         # The order matters: the start and the unread events must come before newer items.
         self.inbox = inbox | self.inbox
         self.journal = []
+        self.keys_of_events = {}
 
 
 def _is_grant(signal: SignalItem) -> bool:

@@ -43,6 +43,8 @@ from effactor_interpreters.runtime.handling.message_keys import (
     new_unstored_work,
     receiver_in_keys,
 )
+from effactor_interpreters.runtime.persistence.encoding import encoding_of
+from effactor_interpreters.runtime.state.ask_ids import current_ask_ids
 from effactor_interpreters.runtime.state.envelope import MessageEnvelope
 
 if TYPE_CHECKING:
@@ -77,9 +79,14 @@ def new_envelope(
 ) -> MessageEnvelope:
     """Create a message's envelope.
 
-    If the message is a subtask, give it a stable id. If a durable step caused the message, record
-    that in `step_cause`.
+    If the message is a subtask, or the ask of a persistent actor's handler, give it a stable id. If
+    a durable step caused the message, record that in `step_cause`.
     """
+    if kind == "ask" and cell.system.inheritable_state_count and not is_subtask(message):
+        ask_ids = current_ask_ids(cell.system)
+        if ask_ids is not None and (options is None or not options.id):
+            class_name = encoding_of(cell.system).values.name(type(message))
+            key = ask_ids.id_for(cell.ref.path, class_name, key)
     unstored = unstored_work.get()
     if current_scope.get() is None and unstored is None:
         return MessageEnvelope(cell, message, kind, sender, options, limit, key)

@@ -42,6 +42,7 @@ def new_scope(envelope: MessageEnvelope, key: StepKey, cell: Cell) -> KeyScope:
         work = KeyedWork(key, digest, records, subject)
     work.step = envelope.progress
     work.seed = envelope.seed
+    work.has_chosen_key = envelope.is_id_chosen
     return KeyScope(work, outer=envelope.sender_scope)
 
 

@@ -36,6 +36,7 @@ from effactor_interpreters.runtime.actors.virtual_actors import activations_of
 from effactor_interpreters.runtime.outbox.unencoded_broadcasts import Declarations, UnencodedPublish
 from effactor_interpreters.runtime.persistence.encoding import encoding_of
 from effactor_interpreters.runtime.persistence.persistent_classes import is_stable
+from effactor_interpreters.runtime.state.chosen_ids import OwnId, is_chosen
 from effactor_interpreters.runtime.state.dead_letters import LATE
 from effactor_interpreters.runtime.topics.subscriptions import StoredPublisher
 from effactor_interpreters.runtime.topics.system_topics import Topics, topics_of
@@ -60,6 +61,7 @@ if TYPE_CHECKING:
 
 _CODEC: Final = Codec()
 _STORED_OPTIONS: Final = ("id", "correlation_id", "priority", "cancellation")
+_IS_ID_CHOSEN: Final = "is_id_chosen"  # one more key among the stored options
 _MAX_ENCODED_BYTES: Final = 2 * MAX_BYTES  # an encoded message is stored as Base64, a third larger
 
 
@@ -88,8 +90,11 @@ class RunStarter(Protocol):
         """The programs that this `Durable` can start."""
         ...
 
-    async def start(self, run: str, encoded: list[str]) -> None:
-        """Start a run, unless a run with this id exists. Return once the run is stored."""
+    async def start(self, run: str, encoded: list[str], is_id_chosen: bool, /) -> None:  # noqa: FBT001
+        """Start a run, unless a run with this id exists. Return once the run is stored.
+
+        Raise `ValueError` if the user has chosen the id, and it belongs to another call.
+        """
 
 
 class DamagedEntry(Exception):
@@ -166,6 +171,7 @@ class _StoredStart(NamedTuple):
 
     run: str
     call: list[str]
+    is_id_chosen: bool = False
 
 
 @final
@@ -226,10 +232,13 @@ class Receivers:
         now: float,
     ) -> NewEntry:
         """Encode a message for an actor, or raise `Unencodable`. *now* is the database's time."""
+        is_id_chosen = bool(options.id and is_chosen(options.id, path))
         message_id = str(options.id or ids.identity())
         options = replace(options, id=message_id)
         fields = {name: getattr(options, name) for name in _STORED_OPTIONS}
         fields["headers"] = {**self._system.carrier.headers(), **options.headers}
+        if is_id_chosen:
+            fields[_IS_ID_CHOSEN] = True
         expires = None
         if options.time_to_live is not None:  # time spent in the outbox counts towards the limit
             expires = now + to_seconds(options.time_to_live)
@@ -297,8 +306,8 @@ class Receivers:
             return None
         trace = self._system.carrier.headers()
         encoded = list(encoder.first_call("free_start", call, ids, trace))
-        start = _StoredStart(run, encoded)
-        return self._entry(Need("program", encoded[0]), f"program {name}", run, start)
+        start = _StoredStart(str(run), encoded, is_id_chosen=not isinstance(run, OwnId))
+        return self._entry(Need("program", encoded[0]), f"program {name}", start.run, start)
 
     def _entry(
         self,
@@ -455,8 +464,8 @@ class Receivers:
             system.dead_letter(message, self._full_path(path), reason, LATE)
             return
         known = {name: fields[name] for name in _STORED_OPTIONS if name in fields}
-        if seed and known.get("id"):
-            known["id"] = SeededId.of(known["id"], seed)
+        if known.get("id"):
+            known["id"] = SeededId.of(known["id"], seed, is_chosen=_IS_ID_CHOSEN in fields)
         options = SendOptions(**known, headers=fields["headers"], time_to_live=time_to_live)
         ref: ActorRef[Any] = ActorRef[Any].at(path)
         cell = receiver(system, ref)

@@ -2,24 +2,29 @@
 
 from __future__ import annotations
 
+import inspect
+from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, Any, final
+from typing import TYPE_CHECKING, Any, cast, final
 
 from effactor._internal.quoting import quoted
 from effactor.programs._again import in_rounds
 from effactor.programs._exits import Died, FailedWith, Succeeded
 from effactor.programs._names import name_of
+from effactor.programs._runs import other_call_error
 from effactor.programs._structure import is_program
 from effactor_interpreters.fibers.discarded_programs import unrun_result
 from effactor_interpreters.fibers.exception_notes import LOG, log_lost_error
 from effactor_interpreters.fibers.scopes import AmongHandlers
+from effactor_interpreters.runtime.persistence.encoding import encoding_of
+from effactor_interpreters.runtime.state.chosen_ids import OwnId
 from effactor_interpreters.runtime.state.held_sends import held_sends
 from effactor_interpreters.runtime.state.parts import Part
 from effactor_interpreters.runtime.state.runs import ProgramRun
 
 if TYPE_CHECKING:
     from effactor.programs._exits import Exit
-    from effactor.programs._program import AnyProgram
+    from effactor.programs._program import AnyProgram, Block
     from effactor.programs._runs import StartIndependent
     from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.runtime.state.runs import Sender
@@ -28,14 +33,18 @@ if TYPE_CHECKING:
 
 @final
 class ChosenRunIds(Part):
-    """The ids that have been passed to `free_start`. They are kept for the system's lifetime."""
+    """The ids that have been passed to `free_start`. They are kept for the system's lifetime.
+
+    Attributes:
+        digests: The digest of the call that has each id.
+    """
 
     def __init__(self) -> None:
-        self.ids: set[str] = set()
+        self.digests: dict[str, str] = {}
 
 
 def start_independent(operation: StartIndependent[str], fiber: Fiber[Sender]) -> str:
-    """Start a background run and return its id. Start nothing if the id was used before."""
+    """Start a background run and return its id. Start nothing if the same call has the id."""
     system = fiber.owner.system
     held = held_sends(system)
     run_id = operation.id
@@ -44,22 +53,36 @@ def start_independent(operation: StartIndependent[str], fiber: Fiber[Sender]) ->
         unique = system.world.identity() if held is None else held.new_run_id(name)
         run_id = f"{name}/{unique}"
     if held is not None:
-        held.start(run_id, operation.call)
+        held.start(operation.id or OwnId(run_id), operation.call)
         return run_id
     # Like a fork, the new run inherits the effect handlers of the program that starts it.
     program = AmongHandlers(in_rounds(operation.call), fiber.effects, fiber.table)
-    if operation.id is None:
+    if operation.id is None or _take_id(system, run_id, operation.call):
         _begin(system, run_id, program)
-    else:
-        _begin_once(system, run_id, program)
     return run_id
 
 
-def _begin_once(system: System, run_id: str, program: AnyProgram) -> None:
+def _take_id(system: System, run_id: str, call: Block[Any, Any, Any]) -> bool:
+    """Return whether the id is new. Raise `ValueError` if it belongs to another call."""
     chosen = system.parts.find(ChosenRunIds) or system.parts.attach(ChosenRunIds())
-    if run_id not in chosen.ids:
-        chosen.ids.add(run_id)
-        _begin(system, run_id, program)
+    digest = _digest_of(system, call)
+    if run_id not in chosen.digests:
+        chosen.digests[run_id] = digest
+        return True
+    if chosen.digests[run_id] != digest:
+        raise other_call_error(run_id)
+    return False
+
+
+def _digest_of(system: System, call: Block[Any, Any, Any]) -> str:
+    arguments: object = [call.args, call.kwargs]
+    with suppress(TypeError):  # if the arguments do not fit, the run itself reports that
+        bound = inspect.signature(cast("Any", call.function).function).bind(
+            *call.args, **call.kwargs
+        )
+        bound.apply_defaults()
+        arguments = dict(bound.arguments)
+    return encoding_of(system).values.loose_digest([name_of(call), arguments], with_owners=True)
 
 
 def _begin(system: System, run_id: str, program: AnyProgram) -> None:

@@ -19,6 +19,7 @@ from effactor.topics._errors import Undecodable
 from effactor_interpreters.fibers.context_variables import using_values
 from effactor_interpreters.fibers.topic_spans import delivery_attributes
 from effactor_interpreters.runtime.lifecycle.join import call_when_stopped
+from effactor_interpreters.runtime.state.chosen_ids import OwnId
 from effactor_interpreters.runtime.state.replies import settle
 
 if TYPE_CHECKING:
@@ -217,7 +218,7 @@ class GroupConsumer:
         if not cell.is_plain:
             _, key = entry
             headers = dict(batch.headers_of(number), topic=batch.topic, key=key)
-            options = SendOptions(id=batch.id_of(number), headers=headers)
+            options = SendOptions(id=OwnId(batch.id_of(number)), headers=headers)
         asking = cell.ask(message, timeout=self._subscription.lease, options=options)
         # Only `MemoryBroker` stores the publisher's context variables with a message.
         carried: Carried | None = getattr(entry, "carried", None)
