@@ -252,7 +252,8 @@ class SendOptions:
     """Options of one message: `await ref.ask(Get(), options=SendOptions(priority=5))`.
 
     Attributes:
-        id: The id of the message; None for a random UUID.
+        id: The id of the message; None to let effactor make one. A persistent actor gives a
+            repeated id its first reply, and raises `ValueError` if the message is another.
         correlation_id: The id of the conversation; None for that of the message that the sender is
             handling.
         headers: Data for handlers, middleware or brokers, by name.

@@ -264,6 +264,8 @@ class DurableClient:
         Raises:
             LookupError: Without *start*, if there is no run with this id, or the run has ended.
             ValueError: With *start*, if the id belongs to a run that no signal has started.
+                Also if a signal of another name has used *key*, or if a call of the same workflow
+                as *start*, with other arguments, waits for its round.
         """
         if start is not None:
             self._check_in_sweep("signal", start)

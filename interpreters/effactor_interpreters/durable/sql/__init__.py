@@ -12,6 +12,8 @@ These modules define SQL transactions, and do no I/O:
 * `journal`: a run's owner reads and stores its events, its end, and an `Again`
 * `inbox`: signals and cancellations, and their deduplication by key; whether a signal beats a
   timeout; how many unread signals a run holds
+* `signal_keys`: recognizes a repeated signal, and frees the key of one that was set aside
+* `waiting_calls`: refuses a `start=` that would replace a call which waits for its round
 * `old_signal_keys`: prunes the keys of signals that were read before a round's end or an `Again`
 * `id_search`: finds a page of the runs whose ids have a prefix, without reading all runs
 * `repeating_runs`: the runs for which `prune` keeps the replies of actors

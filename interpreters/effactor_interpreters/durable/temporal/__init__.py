@@ -22,6 +22,7 @@ maximum number of activities are in `worker`, and the heartbeats in `step_activi
 * `memo`, `listing`: facts about a run that need no history; finds runs by a filter
 * `run_format`: where a run's format is stored; how a later release's run is left to other workers
 * `payloads`: converts text to payloads, and handles their size limit and compression
+* `signal_keys`: sends signals, and checks their keys against the history
 * `children`: child workflows, and how their ends become outcomes
 * `limits`, `checkpoints`: permits and checkpoints, which are kept in the `store=`
 * `same_store`: detects a worker on the same queue that has a different `store=`

@@ -20,6 +20,7 @@ A message:
 * `replies`: the objects through which handlers, programs and tasks wait for a reply
 * `handler_outcomes`: what a handler's exception becomes for the sender; which ones are fatal
 * `dead_letters`: refuses a message; how many dead letters and bytes are kept, and which are logged
+* `chosen_ids`, `ask_ids`: which ids a user has chosen; the ids of a persistent handler's asks
 * `held_sends`: the context variable that holds back what a persistent actor's handler sends
 
 A system:
