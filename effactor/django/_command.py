@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 import click
 from django.conf import settings
+from django.core.exceptions import ImproperlyConfigured
 from django.db import connections, transaction
 from django.db.migrations.executor import MigrationExecutor
 
@@ -17,7 +18,7 @@ from effactor.cli import _runs, _ui
 from effactor.cli._console import WrongInput
 from effactor.cli._run_databases import StoredRuns, run_on_database
 from effactor.cli._workflow_calls import workflow_named
-from effactor.django import _project
+from effactor.django import _deployments, _project
 from effactor.django._atomic import records_on
 from effactor.django._internals import default_connection
 from effactor.django._worker import check_pooled_connections, work
@@ -120,9 +121,14 @@ def _chosen_workflows(only: tuple[str, ...], excluded: tuple[str, ...]) -> list[
 
 
 def _check_migrated() -> None:
+    """Raise unless `migrate` has created the tables, and they are this deployment's."""
     executor = MigrationExecutor(default_connection())
     if executor.migration_plan(executor.loader.graph.leaf_nodes("effactor")):
         raise WrongInput('the tables of effactor are missing; run "manage.py migrate" first')
+    try:
+        _deployments.check_once()
+    except ImproperlyConfigured as error:
+        raise WrongInput(str(error)) from None
 
 
 def _for_project(original: click.Command) -> click.Command:

@@ -11,7 +11,7 @@ from django.db import DEFAULT_DB_ALIAS
 from django.db.models.signals import post_migrate, pre_migrate
 from typing_extensions import override
 
-from effactor.django import _eager, _project
+from effactor.django import _deployments, _eager, _project
 from effactor.django._internals import check_django, default_connection
 from effactor_interpreters.durable.interpreter import Durable, sql_engine_of
 from effactor_interpreters.durable.records.programs import Programs
@@ -49,13 +49,15 @@ def _check_settings(**_options: object) -> list[Any]:
 
 
 def _before_migrate(using: str, **_details: object) -> None:
-    """On SQLite, delete all runs if Django's database is new.
+    """On Postgres, refuse a second deployment. On SQLite, delete all runs if the database is new.
 
-    The runs live in a separate file, which is left behind when the user deletes the database.
+    There the runs live in a separate file, which is left behind when the user deletes the database.
     """
-    if using != DEFAULT_DB_ALIAS or _project.is_on_postgres():
+    if using != DEFAULT_DB_ALIAS:
         return
-    if set(default_connection().introspection.table_names()) <= {"django_migrations"}:
+    if _project.is_on_postgres():
+        _deployments.check_before_migrate()
+    elif set(default_connection().introspection.table_names()) <= {"django_migrations"}:
         _set_up_tables(are_emptied=True)
 
 
@@ -69,6 +71,7 @@ def _after_migrate_or_flush(using: str, plan: object = None, **_details: object)
         return
     if plan is not None:
         _set_up_tables(are_emptied=False)
+        _deployments.claim_after_migrate()
     elif is_in_django_tests():
         _eager.on_flush()
         _set_up_tables(are_emptied=True)

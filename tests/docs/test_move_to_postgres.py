@@ -103,11 +103,11 @@ def rows_of_server(url: str) -> dict[str, set[Any]]:
     return {name: set(on_server(url, query.format(name))) for name in TABLES}
 
 
-def note(store: str | Path, text: str) -> int:
+def note(store: str | Path, text: str, service: str | None = None) -> int:
     """Add a note to a persistent actor, and return how many notes it has."""
 
     async def ask() -> int:
-        async with ActorSystem(store=store):
+        async with ActorSystem(store=store, service=service):
             return await virtual(Book, "b").ask(Note(text))
 
     return asyncio.run(ask())
@@ -217,7 +217,7 @@ def test_a_row_that_postgres_rejects_leaves_no_other_row_there(
     assert move(shop, postgres_url) != ""
     assert not any(rows_of_server(postgres_url).values())
 
-    assert note(shop / "shop.db", "the service continues on the file") == 1
+    assert note(shop / "shop.db", "the service continues on the file", "moving_shop") == 1
     on_file(shop / "shop.db", "UPDATE channels SET crashes = 0")
     assert move(shop, postgres_url) == ""
 

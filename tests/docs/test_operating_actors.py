@@ -59,9 +59,10 @@ async def notes_of_another_service(store: str) -> list[str]:
         return list(await virtual(BookOfAnotherService, "b").ask(None))
 
 
-async def test_two_services_share_their_actors_unless_each_has_a_schema(postgres_url: str) -> None:
+async def test_a_second_service_needs_a_schema_of_its_own(postgres_url: str) -> None:
     await note(postgres_url)
-    assert await notes_of_another_service(postgres_url) == ["tea"]
+    with pytest.raises(ValueError, match="give each service its own file, or its own schema"):
+        await notes_of_another_service(postgres_url)
 
     await note(f"{postgres_url}?schema=shop")
     assert await notes_of_another_service(f"{postgres_url}?schema=newsletter") == []

@@ -57,6 +57,7 @@ def workflow_in(package: str) -> Any:
 
 ACCOUNT = class_in("a_bank", "account")
 CARD = class_in("a_card_package", "card")
+UNUSED_CARD = class_in("a_bank", "card")
 RIVAL_ACCOUNT = class_in("a_paper", "account")
 READER = class_in("a_paper", "reader")
 
@@ -142,6 +143,8 @@ def test_a_shared_package_does_not_give_away_the_states_of_another(processes: Pr
             await processes.run(RIVAL_ACCOUNT, CARD)
         with refused("a_bank"):
             await processes.run(RIVAL_ACCOUNT, ACCOUNT, uses=RIVAL_ACCOUNT)
+        # The unused class with the name "card" does not cost its package the accounts.
+        assert await processes.run(ACCOUNT, CARD, UNUSED_CARD, uses=CARD) == 1
 
     asyncio.run(main())
 

@@ -117,6 +117,8 @@ class Claim(NamedTuple):
         classes: The top packages that define each persistent name that the process knows.
         packages: All top packages that count as its own code.
         used_kind: The persistent name of an actor that is about to start; else empty.
+        rivals: Those of *packages* that have another class with the name *used_kind*. To have
+            imported a service's class does not let a different class use its states.
         is_complete: False while a system starts, because its `Durable` may follow, with a name.
     """
 
@@ -127,7 +129,12 @@ class Claim(NamedTuple):
     classes: Mapping[str, set[str]]
     packages: set[str]
     used_kind: str
+    rivals: set[str]
     is_complete: bool
+
+    def packages_for(self, kind: str) -> set[str]:
+        """Return the packages whose actors of this kind the process may use."""
+        return self.packages - self.rivals if kind == self.used_kind else self.packages
 
     @property
     def shown_name(self) -> str:
@@ -176,7 +183,7 @@ def _check_classes(claim: Claim, owners: Mapping[str, set[str]], stored_name: st
     """Raise if another service has a class with one of our persistent names."""
     for kind in claim.classes:
         packages = owners.get(_subject_of(kind))
-        if packages and packages.isdisjoint(claim.packages):
+        if packages and packages.isdisjoint(claim.packages_for(kind)):
             raise _other_class_error(claim, kind, stored_name or name_of_packages(packages))
 
 
@@ -186,7 +193,7 @@ def _check_earlier_timers(claim: Claim, kind: str, stored_name: str) -> Transact
     needs = [Need.of(text) for [text] in rows if is_need(text)]
     class_names = [need.class_name for need in needs if need.name == kind and need.class_name]
     packages = {name.partition(":")[0].partition(".")[0] for name in class_names}
-    others = packages - claim.packages
+    others = packages - claim.packages_for(kind)
     # If two services have shared the tables, the one that is given a name keeps them.
     if others and not (claim.is_named and others != packages):
         raise _other_class_error(claim, kind, stored_name or name_of_packages(others))

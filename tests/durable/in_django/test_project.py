@@ -472,3 +472,36 @@ def test_an_entry_of_databases_becomes_a_url(given: dict[str, object], url: str)
     empty = dict.fromkeys(["USER", "PASSWORD", "HOST", "PORT"], "")
     assert url_of({"NAME": "shop", "OPTIONS": {}, **empty, **given}) == url
     assert name_of("test", url)
+
+
+def deploy_in(project: Project, url: str, schema: str) -> None:
+    project.use(postgres(url) | {"OPTIONS": {"options": f"-c search_path={schema},public"}})
+
+
+@pytest.mark.process
+def test_a_second_deployment_with_another_search_path_is_refused(
+    project: Project, postgres_server: PostgresNode, postgres_url: str
+) -> None:
+    def sql(script: str) -> list[str]:
+        return postgres_server.sql(script, postgres_url)
+
+    sql("CREATE SCHEMA production; CREATE SCHEMA staging")
+    deploy_in(project, postgres_url, "production")
+    project.migrate()
+    deploy_in(project, postgres_url, "staging")
+    refusal = project.run("django", "migrate", status=1)
+    assert "belong to the deployment in the schema 'production'" in refusal
+    assert sql("SELECT to_regclass('staging.effactor_transactions')") == [""]
+
+    # Commit 0cfd336ad has let both deployments migrate, and has saved no owner.
+    for table in ("django_migrations", "effactor_transactions"):
+        sql(f"CREATE TABLE staging.{table} AS TABLE production.{table}")
+    sql("DELETE FROM effactor.effactor_owners")
+    assert "share the runs" in project.effactor("worker", status=2)
+    deploy_in(project, postgres_url, "production")
+    listing = "django", "shell", "-c", f"{PRELUDE}durable.runs()"
+    [statement] = re.findall(r"INSERT INTO .*'production'\)", project.run(*listing, status=1))
+    sql(statement)
+    project.run(*listing)
+    deploy_in(project, postgres_url, "staging")
+    assert "in the schema 'production'" in project.run(*listing, status=1)

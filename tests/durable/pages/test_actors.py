@@ -41,7 +41,7 @@ class Cart(Actor[str], persistent="cart"):
         pass
 
 async def main(where, *items):
-    async with ActorSystem(store=where):
+    async with ActorSystem(store=where, service="carts"):
         await virtual(Cart, "bob").ask("tea")
         for item in items:
             await virtual(Cart, "ada").ask(item)
@@ -72,7 +72,7 @@ async def hanging_service(where: str, *items: str) -> AsyncGenerator[str]:
 
 
 async def change_leases(where: str, assignment: str) -> None:
-    async with ActorSystem(store=where) as system:
+    async with ActorSystem(store=where, service="carts") as system:
         await query(system, f"UPDATE effactor_actors SET {assignment} WHERE holder <> ''")  # noqa: S608
 
 

@@ -129,21 +129,29 @@ class ServiceCheck(Part):
         classes: dict[str, set[str]] = {}
         for cls in imported:
             classes.setdefault(str(cls.__effactor_persistent__), set()).update(_packages_of(cls))
-        packages = {each for defining in classes.values() for each in defining}
+        named = set[str]()
+        for name in [self.service or "", *self._names_of_durables]:
+            named |= packages_in(name)
+        for former in encoding_of(self._system).renames or ():
+            named.add(former.replace(":", ".").partition(".")[0])
         used_kind = ""
+        rivals = set[str]()
         if used is not None:
             used_kind = str(used.__effactor_persistent__)
-            # Having imported a service's class does not let another class use its states.
-            packages -= classes.get(used_kind, set())
+            rivals = classes.get(used_kind, set()) - _packages_of(used) - named
             classes[used_kind] = _packages_of(used)
-            packages |= classes[used_kind]
-        for name in [self.service or "", *self._names_of_durables]:
-            packages |= packages_in(name)
-        for former in encoding_of(self._system).renames or ():
-            packages.add(former.replace(":", ".").partition(".")[0])
+        packages = named.union(rivals, *classes.values())
         own = self._names_by_store.get(store) or _Name(self.service or "", bool(self.service))
         return Claim(
-            where, store.path, own.text, own.is_chosen, classes, packages, used_kind, is_complete
+            where,
+            store.path,
+            own.text,
+            own.is_chosen,
+            classes,
+            packages,
+            used_kind,
+            rivals,
+            is_complete,
         )
 
 
