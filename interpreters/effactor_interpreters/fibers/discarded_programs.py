@@ -165,6 +165,16 @@ def drops_result(frame: FrameType) -> bool:
     return _usage_in(frame) == "popped"
 
 
+def returns_result(frame: FrameType) -> bool:
+    """Return whether *frame* passes the result of its current call on to its own caller."""
+    return _usage_in(frame) == "returned"
+
+
+def never_reads_result(frame: FrameType) -> bool:
+    """Return whether *frame* drops the result of its call, or assigns it and never reads it."""
+    return _usage_in(frame) in {"popped", "never read"}
+
+
 @final
 class DiscardWatcher:
     """Detects programs that one run builds but never uses.

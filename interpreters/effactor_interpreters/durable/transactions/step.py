@@ -50,6 +50,7 @@ from effactor_interpreters.durable.transactions.attempts import (
     Retries,
     current_attempt,
 )
+from effactor_interpreters.durable.transactions.plain_calls import refuse_plain_call
 from effactor_interpreters.durable.transactions.records import RecordKey
 from effactor_interpreters.storage.transactions import as_key
 
@@ -100,7 +101,7 @@ class TransactionStep:
         # Type checkers do not know that `self` is callable, because only the subclasses define
         # `__call__`.
         step: Any = self
-        make_step = functools.wraps(self._function)(builder_of_calls(step, self._refuse_if_inner))
+        make_step = functools.wraps(self._function)(builder_of_calls(step, self._check_caller))
         vars(make_step)["__signature__"] = self.__signature__
         # Attach the step to the decorated function, so that `_load` and `StepCatalog` can find it.
         # Pickle and Temporal can look up the function by name, but not the step itself.
@@ -109,10 +110,11 @@ class TransactionStep:
         add_application(self._function.__module__)
         return make_step
 
-    def _refuse_if_inner(self) -> None:
+    def _check_caller(self) -> None:
         outer = current_attempt.get()
         if outer is not None:
             outer.refuse_inner_step(self.__name__)
+        refuse_plain_call(self.__name__, self._decorator)
 
     @override
     def __repr__(self) -> str:

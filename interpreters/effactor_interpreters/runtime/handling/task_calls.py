@@ -74,6 +74,8 @@ class TaskCall:
                 fiber.resume_died(CancelledError())
             return
         error = task.exception()
+        if error is None and self._call is not None and self._call.unrun_step:
+            error = self._call.error_of_unrun_step(task.result())
         if isinstance(error, OperationFailed):
             fiber.resume_failed(error.error)
         elif error is not None:

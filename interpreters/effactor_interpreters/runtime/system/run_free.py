@@ -11,7 +11,7 @@ from effactor.actors._errors import ActorStopped
 from effactor.programs._again import Again, in_rounds
 from effactor.programs._exits import FailedWith, Succeeded
 from effactor.programs._program import Program
-from effactor.programs._step_keys import current_call, current_scope, unstored_work
+from effactor.programs._step_keys import IN_HANDLER, current_call, current_scope, unstored_work
 from effactor.programs._structure import require_program
 from effactor_interpreters.fibers.context_variables import using_values
 from effactor_interpreters.fibers.discarded_programs import check_result
@@ -34,6 +34,7 @@ async def run_free(system: System, program: Program[Any, Any]) -> Any:
     """Run a program and return its result, as `ActorSystem.run_free` describes."""
     system.bind()
     program = require_program("run_free", "program", program)
+    _note_run_in_step()
     cell = system.current_cell()
     if cell is not None:
         result = await cell.run_program(program)
@@ -57,6 +58,12 @@ async def run_free(system: System, program: Program[Any, Any]) -> Any:
     return result
 
 
+def _note_run_in_step() -> None:
+    call = current_call.get()
+    if call is not None and call is not IN_HANDLER:
+        call.has_run_program = True
+
+
 def _perform_with(keys: Carried, perform: Callable[..., object], *arguments: object) -> object:
     with using_values(keys):
         return perform(*arguments)
@@ -72,6 +79,7 @@ async def run_as_actor(cell: Cell, program: Program[Any, Any]) -> Any:
         RuntimeError: If called outside of the actor's thread or event loop.
     """
     check_on_loop(cell.system, "self.context")
+    _note_run_in_step()
     if cell.system.current_cell() is cell:
         return await cell.run_program(program)
     if cell.state == STOPPED:

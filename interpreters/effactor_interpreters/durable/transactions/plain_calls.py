@@ -1,0 +1,121 @@
+"""Refuse a call of a `@transaction` or `@atomic` function that nothing is going to run.
+
+Such a call only builds a step. A caller that takes it for a plain function would continue as if its
+rows were written. Building the step outside a workflow is not wrong in itself, because `run_free`
+may run it. So we raise in these cases:
+
+* The caller drops the step, as the bytecode of its frame shows.
+* The step is returned to a library that only calls functions, such as a pool of threads.
+* A Django view builds it, and none of the functions in between mentions a way to run a program.
+* A function of `free_call` or `free_thread` builds it, and ends without having run any program.
+  That error is raised when the function returns: see `RunningCall.error_of_unrun_step`.
+
+The body of a workflow is left to `DiscardWatcher`, and a run of format 6 is not checked.
+
+`sys._getframe` is documented despite its underscore. We need it as long as we inspect the stack:
+https://docs.python.org/3/library/sys.html#sys._getframe
+"""
+
+from __future__ import annotations
+
+import dis
+import sys
+from inspect import CO_GENERATOR
+from typing import TYPE_CHECKING, Final
+
+from effactor._internal.module_names import is_effactor_module
+from effactor.programs._step_keys import IN_HANDLER, PROGRAM_BODY, current_call, current_scope
+from effactor_interpreters.durable.performing.checkpoints import StepCheckpoints
+from effactor_interpreters.durable.records.formats import FIRST_FORMAT
+from effactor_interpreters.fibers.discarded_programs import never_reads_result, returns_result
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+    from types import FrameType
+
+# The packages that call a function for their caller, as in `sync_to_async(mark_paid)(order)`.
+_CALLERS_OF_FUNCTIONS: Final = frozenset({"anyio", "asgiref", "asyncio", "concurrent", "threading"})
+_DJANGOS_HANDLERS: Final = "django.core.handlers."
+_WAYS_TO_RUN: Final = frozenset({"run_free", "simulate", "dry_run", "explore"})
+# A statement such as `steps.extend(map(book, orders))` keeps the steps, although it drops a result.
+_KEEPING_METHODS: Final = frozenset({"extend", "extendleft", "update"})
+
+
+def refuse_plain_call(name: str, decorator: str) -> None:
+    """Raise `TypeError` if nothing will run the step that the function *name* is now building."""
+    scope = current_scope.get()
+    records = None if scope is None else scope.work.records
+    is_of_format_6 = isinstance(records, StepCheckpoints) and records.step.format == FIRST_FORMAT
+    if scope is PROGRAM_BODY or is_of_format_6:
+        return
+    caller = sys._getframe(3)  # above `TransactionStep._check_caller` and `builder_of_calls`
+    text = (
+        f"{name}: a call of this {decorator} only builds a step, and writes nothing; run it with "
+        f'"yield from {name}(...)" in a workflow; for a view or another step, move its code into a '
+        "plain function, and call that from both"
+    )
+    if _is_dropped_by(caller) or _is_in_view(caller):
+        raise TypeError(text)
+    call = current_call.get()
+    if call is not None and call is not IN_HANDLER:
+        call.unrun_step = text
+
+
+def _is_dropped_by(caller: FrameType) -> bool:
+    for frame in _users_frames(caller):
+        if _module_of(frame).partition(".")[0] in _CALLERS_OF_FUNCTIONS:
+            return True
+        if never_reads_result(frame):
+            return not _is_in_do_block(frame) and not _is_calling_keeping_method(frame)
+        if not returns_result(frame) and not _is_item_of_dropped_list(frame):
+            return False
+    return False
+
+
+def _is_in_view(caller: FrameType) -> bool:
+    for frame in _users_frames(caller):
+        if _module_of(frame).startswith(_DJANGOS_HANDLERS):
+            return True
+        if not _WAYS_TO_RUN.isdisjoint(frame.f_code.co_names):
+            return False
+    return False
+
+
+def _users_frames(innermost: FrameType) -> Iterator[FrameType]:
+    """Yield *innermost* and its callers, up to the first that belongs to effactor."""
+    frame: FrameType | None = innermost
+    while frame is not None and not _is_ours(frame):
+        yield frame
+        frame = frame.f_back
+
+
+def _is_in_do_block(frame: FrameType) -> bool:
+    """Return whether *frame* is a generator that effactor drives, perhaps through others."""
+    return all(each.f_code.co_flags & CO_GENERATOR for each in _users_frames(frame))
+
+
+def _is_item_of_dropped_list(frame: FrameType) -> bool:
+    """Return whether *frame* is a list comprehension that only collects the steps for its caller.
+
+    A comprehension has a frame of its own only in Python 3.11.
+    """
+    later = (each for each in dis.get_instructions(frame.f_code) if each.offset > frame.f_lasti)
+    return frame.f_code.co_name == "<listcomp>" and next(later).opname == "LIST_APPEND"
+
+
+def _is_calling_keeping_method(frame: FrameType) -> bool:
+    return any(
+        each.positions is not None
+        and each.positions.lineno == frame.f_lineno
+        and each.opname in {"LOAD_ATTR", "LOAD_METHOD"}
+        and each.argval in _KEEPING_METHODS
+        for each in dis.get_instructions(frame.f_code)
+    )
+
+
+def _module_of(frame: FrameType) -> str:
+    return str(frame.f_globals.get("__name__", ""))
+
+
+def _is_ours(frame: FrameType) -> bool:
+    return is_effactor_module(_module_of(frame))
