@@ -12,6 +12,7 @@ from typing_extensions import override
 
 from effactor._internal.unix_time import utc_datetime
 from effactor.errors import Undecodable
+from effactor.programs._signals import is_reserved
 from effactor.traces import Trace, TraceRecord
 from effactor_interpreters.durable.performing.run_steps import TAKE_PERMIT, signal_text, ticket_in
 from effactor_interpreters.durable.records.damage import is_time, reaction_in
@@ -22,6 +23,11 @@ from effactor_interpreters.durable.records.events import (
     JournalEvent,
     is_success,
     message_in_description,
+)
+from effactor_interpreters.durable.records.shown_signals import (
+    is_users_signal,
+    received_body,
+    size_text,
 )
 from effactor_interpreters.durable.sql.inbox import InboxItem
 from effactor_interpreters.durable.sql.marks import Mark
@@ -39,7 +45,8 @@ class JournalLine(NamedTuple):
     value: str
 
 
-def _line_of_event(event: JournalEvent, step_name: str) -> JournalLine:
+def _line_of_event(event: JournalEvent, step_name: str, received: str | None) -> JournalLine:
+    """Format an event. *received* is the encoded value that a wait has got from it, if any."""
     what = event.key if event.kind == "end" else event.what
     if event.is_resumed_step and is_success(event.body):
         what += ", rejected and set aside by resume"
@@ -49,7 +56,12 @@ def _line_of_event(event: JournalEvent, step_name: str) -> JournalLine:
         what += " in a cleanup, set aside by resume"
     # Skip the body of a "start" event, because its description already shows the arguments.
     body = "" if event.kind == "start" else event.body
-    value = _value(event.key, body)
+    if not is_users_signal(event):
+        value = _value(event.key, body)
+    elif received is None:
+        value = size_text(len(body))
+    else:
+        value = shown(received)
     if step_name.startswith(TAKE_PERMIT) and event.detail == SUCCEEDED:
         # Ignore a corrupt value: we must still be able to show a damaged journal.
         with suppress(Undecodable, AttributeError, TypeError):
@@ -96,12 +108,14 @@ def lines_of_events(events: list[JournalEvent], unread: Container[str] = ()) -> 
     Args:
         unread: The names of the run's unread signals.
     """
-    received: set[int] = set()
+    sent = {event.number: event.body for event in events}
+    received: dict[int, str] = {}  # event number of a signal -> the value that its wait has got
     reasons: dict[str, str] = {}  # event number of a rejected signal -> why it was rejected
     for event in events:
         reaction = reaction_in(event.reaction)
         reasons |= reaction.set_aside
-        received.update(reaction.received.values())
+        for position, number in reaction.received.items():
+            received[number] = received_body(reaction, position, sent.get(number, ""))
     lines: list[JournalLine] = []
     for event, step_name in zip(events, _step_names(events), strict=True):
         reason = reasons.get(str(event.number))
@@ -112,14 +126,16 @@ def lines_of_events(events: list[JournalEvent], unread: Container[str] = ()) -> 
             )
         elif event.kind == "signal" and event.key in unread and event.number not in received:
             shown_event = event._replace(what=f"{event.what}, unread")
-        lines.append(_line_of_event(shown_event, step_name))
+        lines.append(_line_of_event(shown_event, step_name, received.get(event.number)))
     return lines
 
 
 def line_of_inbox_item(item: InboxItem) -> JournalLine:
     """Format a pending signal or cancellation, which no worker has picked up yet."""
     what = signal_text(item.key) if item.kind == "signal" else item.kind
-    return _line(item.at, item.kind, item.key, what, _value(item.key, item.body))
+    is_from_user = item.kind == "signal" and not is_reserved(item.key)
+    value = size_text(len(item.body)) if is_from_user else _value(item.key, item.body)
+    return _line(item.at, item.kind, item.key, what, value)
 
 
 def line_of_checkpoint(checkpoint: ShownCheckpoint) -> JournalLine:

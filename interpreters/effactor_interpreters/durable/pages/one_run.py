@@ -28,6 +28,7 @@ from effactor_interpreters.durable.records.events import JournalEvent, RunWait, 
 from effactor_interpreters.durable.records.formats import (
     RunTooNew,
 )
+from effactor_interpreters.durable.records.shown_signals import size_text
 from effactor_interpreters.durable.sql import marks, statuses
 from effactor_interpreters.durable.sql.journal import UNREAD, unread_names_in
 from effactor_interpreters.durable.sql.progress_log import LATEST_VALUE
@@ -68,7 +69,7 @@ _READ_EVENTS: Final = """
     SELECT n, at, kind, key, what,
         CASE WHEN length(body) <= $4 OR n = $5
             OR kind = 'set aside' AND substr(body, 3, 3) = '$ok' THEN body ELSE '' END,
-        detail, reaction
+        detail, reaction, coalesce(length(body), 0)
     FROM effactor_events WHERE run = $1 AND n >= $2 AND n <= $3 ORDER BY n
 """
 _READ_REACTIONS: Final = """
@@ -80,7 +81,7 @@ _READ_ENDS: Final = """
 """
 _FIND_POSITION: Final = "SELECT min(n) FROM effactor_events WHERE run = $1 AND key = $2"
 _READ_INBOX: Final = """
-    SELECT at, kind, key, CASE WHEN length(body) <= $3 THEN body ELSE '' END
+    SELECT at, kind, key, coalesce(length(body), 0)
     FROM effactor_inbox WHERE run = $1 AND n > 0 ORDER BY n LIMIT $2
 """
 _READ_WITHOUT_WORKER: Final = f"""
@@ -152,7 +153,7 @@ class _InboxRow(NamedTuple):
     at: float
     kind: str
     key: str
-    body: str
+    length: int
 
 
 class _ReactionRow(NamedTuple):
@@ -161,7 +162,7 @@ class _ReactionRow(NamedTuple):
 
 
 class WaitingItem(NamedTuple):
-    """A signal or a cancellation that the run has not processed yet."""
+    """A signal or a cancellation that the run has not processed yet. Its value is only a size."""
 
     at: float
     text: str
@@ -309,14 +310,18 @@ async def read_run(
     last = min(last, record.last_number)
     first = max(0, last - EVENTS_PER_PAGE + 1)
     event_rows = await select(database, _READ_EVENTS, run, first, last, _LONGEST_BODY, opened)
-    events = [readable(JournalEvent(*row)) for row in event_rows]
+    events: list[JournalEvent] = []
+    lengths: dict[int, int] = {}
+    for *columns, length in event_rows:
+        events.append(readable(JournalEvent(*columns)))
+        lengths[events[-1].number] = length
     waits = open_waits(record.waits) if last == record.last_number else []
 
     run_marks = await database.read(partial(marks.read, run, first, last))
     unread = unread_names_in(record.waits)
     rows: list[TimelineRow] = []
     for depth in _SEARCH_DEPTHS:
-        builder = timeline.TimelineBuilder(position, run_marks)
+        builder = timeline.TimelineBuilder(position, run_marks, lengths)
         await _read_earlier_starts(database, run, first, depth, builder)
         rows = builder.rows(events, waits, now)
         if last == record.last_number:
@@ -356,10 +361,10 @@ async def read_run(
 
 async def _read_inbox(database: Database, run: str) -> list[WaitingItem]:
     items: list[WaitingItem] = []
-    for row in await select(database, _READ_INBOX, run, _MAX_LISTED_ITEMS, _LONGEST_BODY):
-        at, kind, key, body = readable(_InboxRow(*row))
+    for row in await select(database, _READ_INBOX, run, _MAX_LISTED_ITEMS):
+        at, kind, key, length = readable(_InboxRow(*row))
         text = "cancellation" if kind == "cancel" else signal_text(key)
-        value = stored_tree(body) if body and not is_reserved(key) else None
+        value = ValueTree(size_text(length)) if length and not is_reserved(key) else None
         items.append(WaitingItem(at, text, value))
     return items
 

@@ -34,9 +34,14 @@ from effactor_interpreters.durable.records.events import (
     is_success,
     name_in_description,
 )
+from effactor_interpreters.durable.records.shown_signals import (
+    is_users_signal,
+    received_body,
+    size_text,
+)
 
 if TYPE_CHECKING:
-    from collections.abc import Container, Iterable, Sequence
+    from collections.abc import Container, Iterable, Mapping, Sequence
 
     from effactor_interpreters.durable.records.events import JournalEvent, RunWait
     from effactor_interpreters.durable.sql.marks import Mark
@@ -123,11 +128,13 @@ class TimelineBuilder:
         lacks_beginnings: Whether some row started at an earlier event that we have not seen.
     """
 
-    def __init__(self, different_position: str, marks: Iterable[Mark] = ()) -> None:
+    def __init__(
+        self, different_position: str, marks: Iterable[Mark], lengths: Mapping[int, int]
+    ) -> None:
         """Start an empty timeline.
 
         If the current code does not match the run's journal, *different_position* is the position
-        of the mismatch.
+        of the mismatch. *lengths* has the length of each event's body, even if it was not loaded.
         """
         # The takeovers and repeated steps to show, by the number of the event that follows them.
         self._marks: dict[int, list[Mark]] = {}
@@ -139,6 +146,9 @@ class TimelineBuilder:
         self._rows: list[TimelineRow] = []
         # The row of each signal, by event number. The keys are strings, as in `Reaction.set_aside`.
         self._signals: dict[str, TimelineRow] = {}
+        # The bodies of users' signals, which we show once a wait has received them.
+        self._sent: dict[int, str] = {}
+        self._lengths = lengths
 
     def record_starts(self, at: float, reaction: Reaction) -> None:
         """Record *at* as the start time of each step and wait that *reaction* started.
@@ -276,6 +286,9 @@ class TimelineBuilder:
         row = _row_of_entry(entry, event.at, event.at)
         if row.kind == "permit":
             row.note = "granted"
+        elif is_users_signal(event):
+            self._sent[event.number] = event.body
+            row.value = text_tree(size_text(self._lengths[event.number]))
         else:
             row.has_failed = row.kind == "child" and event.detail not in {SUCCEEDED, ""}
             _set_value(row, event.body)
@@ -293,6 +306,11 @@ class TimelineBuilder:
                 row = self._signals[str(number)]
                 row.position = position
                 row.began = min(row.began, self._row_at(position, "signal", event.at).began)
+                if number in self._sent:
+                    sent = self._sent[number]
+                    row.value = None
+                    # A long body was not loaded, and its converted value is just as long.
+                    _set_value(row, sent and received_body(reaction, position, sent))
         for key, reason in reaction.set_aside.items():
             if key in self._signals:
                 self._signals[key].note = f"set aside: {reason}"
