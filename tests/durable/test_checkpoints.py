@@ -9,6 +9,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, cast
 
 import pytest
+from format_6 import starting_in_format_6
 from lives import DAY, Book, BusyError, Engine, Note, as_main, life, process, simulated, ticking
 from postgres_node import with_search_path
 from temporal_servers import connected
@@ -891,13 +892,28 @@ def _ignore(*_details: object) -> None:
 
 
 @pytest.mark.process
-async def test_temporal_without_a_store_warns(
+async def test_temporal_without_a_store_is_stuck_until_a_worker_has_one(
+    request: pytest.FixtureRequest, tmp_path: Path
+) -> None:
+    url = request.getfixturevalue("temporal_server").new_url()
+    OUTSIDE.body = pay_one
+    async with ActorSystem() as system, Durable(system, url, [main]) as durable:
+        with pytest.raises(RunStuck, match=r"needs a database on Temporal; .*store="):
+            await ticking(durable.run(main(), id="needs a store"))
+    assert not OUTSIDE.paid
+    async with ActorSystem() as system, Durable(system, url, [main], store=tmp_path / "s.db"):
+        await until(lambda: OUTSIDE.paid)
+
+
+@pytest.mark.process
+async def test_temporal_without_a_store_only_warns_of_a_run_of_format_6(
     request: pytest.FixtureRequest, caplog: pytest.LogCaptureFixture
 ) -> None:
     url = request.getfixturevalue("temporal_server").new_url()
     OUTSIDE.body = pay_one
     async with ActorSystem() as system, Durable(system, url, [main]) as durable:
-        assert await durable.run(main(), id="without a store") == "paid 1"
+        with starting_in_format_6():
+            assert await durable.run(main(), id="without a store") == "paid 1"
     assert "store no checkpoints" in caplog.text
 
 

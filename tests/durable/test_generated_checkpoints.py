@@ -3,6 +3,9 @@
 A correct step makes the same calls in each attempt. Its pauses differ between attempts, so its
 concurrent tasks come to their checkpoints in other orders. All checkpoints share two names, so that
 a new call nearly always has a stored call of its name.
+
+The same steps become wrong if some of their calls get other arguments in each attempt. Such a call
+is never made under a second key, until an operator resumes the run.
 """
 
 from __future__ import annotations
@@ -23,6 +26,7 @@ from waiting import until
 
 from effactor import Actor, free_ask, free_call, gather
 from effactor.agents import AgentActor, Task
+from effactor.errors import RunStuck
 from effactor.interpreters import Simulation, simulate
 from effactor.programs import checkpoint, step_key
 from effactor.testing import crash_sweep
@@ -49,6 +53,13 @@ class Node(NamedTuple):
     number: int
     children: tuple[Node, ...] = ()
 
+    def plain_calls(self) -> list[int]:
+        """List the calls of the kind "call" that a repetition comes to: those in no checkpoint."""
+        if self.kind == "nested":
+            return []
+        own = [self.number] if self.kind == "call" else []
+        return own + [number for child in self.children for number in child.plain_calls()]
+
     def payments(self) -> list[int]:
         if self.children:
             return [number for child in self.children for number in child.payments()]
@@ -74,6 +85,7 @@ class Outside:
         failed: The calls that have already had their one failure.
         pauses_left: After how many pauses the process freezes; None if it never does.
         frozen: What the tasks of a frozen process wait for.
+        changed: The calls that get another argument in each attempt.
     """
 
     step: Node
@@ -82,6 +94,7 @@ class Outside:
     failed: set[int] = field(default_factory=set[int])
     pauses_left: int | None = None
     frozen: list[asyncio.Future[None]] = field(default_factory=list[asyncio.Future[None]])
+    changed: list[int] = field(default_factory=list[int])
 
     def reset(self, seed: str, depth: int, groups: Sequence[str]) -> None:
         random = Random(seed)
@@ -103,7 +116,7 @@ async def pause() -> None:
     await asyncio.sleep(OUTSIDE.pauses.choice((0, 0.001, 0.01)))
 
 
-async def pay(number: int) -> None:
+async def pay(number: int, *_references: float) -> None:
     OUTSIDE.paid[step_key()] = number
     await pause()
 
@@ -122,6 +135,8 @@ async def fail_once(number: int) -> None:
 
 async def make_call(node: Node) -> None:
     match node.kind:
+        case "call" if node.number in OUTSIDE.changed:
+            await checkpoint(node.name, pay, node.number, OUTSIDE.pauses.random())
         case "call":
             await checkpoint(node.name, pay, node.number)
         case "equal call":
@@ -283,3 +298,40 @@ def test_a_correct_step_is_not_stopped_by_a_crash_at_any_point(main: Any) -> Non
             main(), OUTSIDE.has_paid_each_once, setup=setup, max_downtime=0, cancel=False
         )
         assert verdict.ok, verdict
+
+
+async def complete_and_fail_once() -> None:
+    """Perform the step until all its calls are stored, and then let its attempt fail."""
+    await function_of_step()
+    if 0 not in OUTSIDE.failed:
+        OUTSIDE.failed.add(0)
+        OUTSIDE.changed = OUTSIDE.pauses.sample(OUTSIDE.step.plain_calls(), 1)
+        raise BusyError
+
+
+async def run_with_changed_call(engine: Engine, seed: str) -> None:
+    """Repeat a random step with another argument in one of its stored calls."""
+    random = Random(f"changes {seed}")
+    for draw in count():
+        groups = random.sample(GROUPS, random.randint(1, 4))
+        OUTSIDE.reset(f"{seed}/{draw}", random.randint(1, 3), groups)
+        if OUTSIDE.step.plain_calls():
+            break
+    main = as_main(free_call(complete_and_fail_once).refine(Exception).retry(RETRIES))
+    async with engine.process(main) as durable:
+        with pytest.raises(RunStuck, match="has not reached its stored checkpoints"):
+            await durable.run(main(), id=seed)
+        assert OUTSIDE.has_paid_each_once(), f"{seed}: {OUTSIDE}"
+        await durable.resume(seed)
+        await durable.result(seed)
+    expected = OUTSIDE.step.payments() + OUTSIDE.changed
+    assert sorted(OUTSIDE.paid.values()) == sorted(expected), f"{seed}: {OUTSIDE}"
+
+
+@pytest.mark.search
+def test_a_changed_call_is_made_again_only_after_a_resume() -> None:
+    for number in range(scaled(40)):
+        scenario = partial(run_with_changed_call, Engine("shop.db", {}), f"{SEED}-{number}")
+        ended = simulate(scenario, number, jitter=0)
+        if ended.error is not None:
+            raise ended.error

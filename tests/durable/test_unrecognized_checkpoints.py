@@ -1,4 +1,4 @@
-"""A repeated step that recognizes none of its checkpoints is stuck, or warns, before it pays."""
+"""In format 6, a step that recognizes none of its checkpoints is stuck, or warns."""
 
 from __future__ import annotations
 
@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 from durable.every_engine import on_every_engine
+from format_6 import starting_in_format_6
 from lives import DAY, BusyError, Engine, as_main, life, process, simulated
 from waiting import until
 
@@ -30,7 +31,7 @@ from effactor.programs import checkpoint, step_attempt, step_key
 from effactor.testing import crash_sweep
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Coroutine, Iterable
+    from collections.abc import Awaitable, Callable, Coroutine, Iterable, Iterator
 
     from effactor.actors import MiddlewareContext, Next
 
@@ -61,6 +62,12 @@ class Outside:
 
 
 OUTSIDE = Outside()
+
+
+@pytest.fixture(autouse=True)
+def _in_format_6() -> Iterator[None]:
+    with starting_in_format_6():
+        yield
 
 
 async def pay(invoice: object, _message_id: int = 0) -> None:

@@ -465,6 +465,38 @@ async def test_a_run_may_ask_the_model_before_another_has_come_to_its_tool_calls
     assert await finish() == "[paid 1, paid 2]"
 
 
+async def test_a_run_with_another_prompt_is_stuck_before_it_calls_a_tool_again() -> None:
+    async def body(ours: Scripted) -> object:
+        prompt = "Pay." if PROVIDER.hangs else "Pay now."
+        return (await asyncio.create_task(ours.run(prompt))).output
+
+    deploy(Agent(TWO, tools=[pay]))
+    Scripted.body = body
+    await suspend()
+    async with process(main) as durable:
+        with pytest.raises(RunStuck, match="has not reached an earlier run"):
+            await durable.result("r")
+        assert list(PROVIDER.paid.values()) == [1, 2]
+        await durable.resume("r")
+        assert await durable.result("r") == "[paid 1, paid 2]"
+
+
+async def test_a_new_run_may_call_a_tool_while_another_has_yet_to_begin() -> None:
+    async def after_the_first_response(ours: Scripted) -> object:
+        await until(lambda: PROVIDER.hangs or PROVIDER.calls.count("model 0") == 2)
+        return (await ours.run("Pay.")).output
+
+    async def body(ours: Scripted) -> object:
+        new_runs = [] if PROVIDER.hangs else [ours.run("Pay 3.", model=scripted([3]))]
+        return (await asyncio.gather(after_the_first_response(ours), *new_runs))[0]
+
+    deploy(Agent(TWO, tools=[pay]))
+    Scripted.body = body
+    await suspend()
+    assert await finish() == "[paid 1, paid 2]"
+    assert list(PROVIDER.paid.values()) == [1, 2, 3]
+
+
 async def test_an_unsuitable_release_makes_a_run_stuck_until_it_is_replaced(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

@@ -9,6 +9,7 @@ from uuid import uuid4
 
 import pytest
 from durable.every_engine import on_engines
+from format_6 import starting_in_format_6
 from fragments import as_function, define, file_of, fragment, ways_of
 from langchain.agents import create_agent
 from langchain.agents.middleware import AgentMiddleware
@@ -166,25 +167,27 @@ async def test_the_right_line_pays_once(engine: Engine, stream_mode: str | None)
 @on_real_engines
 async def test_the_wrong_line_is_stuck_before_it_asks_the_model_again(engine: Engine) -> None:
     middleware = with_model_line(MODEL_LINES.wrong)
-    with pytest.raises(RunStuck, match="none of its stored checkpoints named 'model'"):
+    with pytest.raises(RunStuck, match="begins a new checkpoint 'model'"):
         await in_two_lives(engine, lambda: ask_clerk("30 40", middleware))
     assert list(OUTSIDE.paid.values()) == [30, 40]
     assert OUTSIDE.requests == 2
 
 
-async def test_a_message_that_keeps_its_id_within_each_process_is_stuck_too(engine: Engine) -> None:
+async def test_a_message_that_keeps_its_id_in_a_process_stops_a_run_of_format_6(
+    engine: Engine,
+) -> None:
     prompts = {is_first: HumanMessage("30 40") for is_first in (True, False)}
     clerk = create_agent(Model(), [pay], middleware=[with_model_line(MODEL_LINES.wrong)()])
-    with pytest.raises(RunStuck, match="LangGraph gives messages random ids"):
+    with starting_in_format_6(), pytest.raises(RunStuck, match="LangGraph gives messages random"):
         await in_two_lives(engine, lambda: clerk.ainvoke({"messages": [prompts[OUTSIDE.is_first]]}))
     assert list(OUTSIDE.paid.values()) == [30, 40]
 
 
-async def test_a_stuck_run_pays_again_only_if_its_checkpoint_gets_another_name(
+async def test_a_stuck_run_of_format_6_pays_again_only_with_another_name(
     engine: Engine, caplog: pytest.LogCaptureFixture
 ) -> None:
     wrong = with_model_line(MODEL_LINES.wrong)
-    with pytest.raises(RunStuck):
+    with starting_in_format_6(), pytest.raises(RunStuck):
         await in_two_lives(engine, lambda: ask_clerk("30 40", wrong))
     OUTSIDE.body = lambda: ask_clerk("30 40")
     caplog.clear()
@@ -199,17 +202,16 @@ async def test_a_stuck_run_pays_again_only_if_its_checkpoint_gets_another_name(
 
 
 async def test_messages_as_the_argument_of_a_tool_are_stuck_too(engine: Engine) -> None:
-    with pytest.raises(RunStuck, match="none of its stored checkpoints named 'tool'"):
+    with pytest.raises(RunStuck, match="begins a new checkpoint 'tool'"):
         await in_two_lives(engine, lambda: ask_clerk("30 40", WholeToolRequest), IN_HANDLER)
     assert list(OUTSIDE.paid.values()) == [30, 40]
 
 
-async def test_the_wrong_line_is_logged_if_the_tokens_are_streamed(
-    engine: Engine, caplog: pytest.LogCaptureFixture
-) -> None:
+async def test_the_wrong_line_is_stuck_if_the_tokens_are_streamed(engine: Engine) -> None:
     middleware = with_model_line(MODEL_LINES.wrong)
-    await in_two_lives(engine, lambda: ask_clerk("30 40", middleware, "messages"))
-    assert "begins the new checkpoint 'model' before it has reached" in caplog.text
+    with pytest.raises(RunStuck, match="begins a new checkpoint 'model'"):
+        await in_two_lives(engine, lambda: ask_clerk("30 40", middleware, "messages"))
+    assert list(OUTSIDE.paid.values()) == [30, 40]
 
 
 async def test_concurrent_conversations_in_their_own_checkpoints_pay_once(engine: Engine) -> None:
