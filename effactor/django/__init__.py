@@ -15,6 +15,7 @@ Add `"effactor.django"` to `INSTALLED_APPS`, and list the modules of your workfl
 #   wait for an uncommitted run
 # * `_project`: reads the settings to learn which workflows there are, and where their runs are
 #   stored, also on SQLite and in tests; refuses a test that would reach the real database
+# * `_deployments`: refuses a second deployment with another `search_path` in the same database
 # * `_worker`: runs the workflows, also in a test; matches its threads to Django's connection pool
 # * `_eager`: `worker(eager=True)` in the test's thread; `_eager_engine` is its engine;
 #   `_eager_transactions` makes the test's transaction look like autocommit
