@@ -21,6 +21,7 @@ from effactor.topics import topic
 from effactor_interpreters.runtime.outbox import channel_delivery, limits
 from effactor_interpreters.runtime.outbox.relays import outbox_of
 from effactor_interpreters.runtime.system.actor_system import system_of
+from effactor_interpreters.storage.transactions import execute_many
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -73,8 +74,21 @@ async def send(system: ActorSystem, sender: str, *texts: str, to: Any = WEBHOOKS
 
 
 async def send_dead(system: ActorSystem, senders: int, to: Any = WEBHOOKS) -> None:
-    for number in range(senders):
-        await send(system, f"dead {number}", to=to)
+    """Store a message for each sender. We copy rows, as so many actors would slow the simulator."""
+    entry = """
+        INSERT INTO effactor_outbox (sender, receiver, version, n, id, at, needs, body)
+        SELECT $1, receiver, 1, 0, $1, at, needs, replace(body, 'dead 0', $1) FROM effactor_outbox
+        WHERE sender = 'diary/dead 0'
+    """
+    channel = """
+        INSERT INTO effactor_channels (sender, receiver, needs, holder, expires, length)
+        SELECT sender, receiver, needs, '', at, 1 FROM effactor_outbox WHERE sender = $1
+    """
+    await send(system, "dead 0", to=to)
+    names = [(f"dead {number}",) for number in range(1, senders)]
+    for sql in entry, channel:
+        await store_of(system).database.write(partial(execute_many, sql, names))
+    store_of(system).database.hints.wake_all()
 
 
 def in_virtual_time(scenario: Callable[[], Awaitable[None]]) -> None:

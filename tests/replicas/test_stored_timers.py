@@ -162,6 +162,8 @@ async def test_a_timer_that_is_cancelled_after_its_handler_lost_the_lease_needs_
         await asyncio.sleep(5)
         async with replicas(1) as [second]:
             sim.pause_replica(first)
+            # As if the cancellation had been sent before the timer was due.
+            await query(second, "UPDATE effactor_outbox SET at = at + 100")
             await second.ask(ADA, cancel("a"))
             sim.resume_replica(first)
             assert await first.ask(ADA, read) == []

@@ -477,7 +477,7 @@ async def test_the_attempts_of_all_processes_count_together() -> None:
 
 
 @simulated
-async def test_a_declared_failure_of_the_receiver_is_a_delivery(
+async def test_a_declared_failure_of_the_receiver_sets_the_message_aside_at_once(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
     def decline(_message: object) -> None:
@@ -487,9 +487,10 @@ async def test_a_declared_failure_of_the_receiver_is_a_delivery(
         got = await receiver(system, decline)
         await system.ask(SENDER, tells(Declinable()))
         await delivered(system)
-        assert await entries(system) == []
+        [entry] = await entries(system)
     assert got == [Declinable()]
-    assert "has refused Declinable(), which a persistent actor sent with tell" in caplog.text
+    assert entry.state == "set_aside"
+    assert "its handler has refused it with DeclinedError" in caplog.text
 
 
 @dataclass(frozen=True)

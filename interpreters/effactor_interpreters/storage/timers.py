@@ -22,13 +22,14 @@ Invariants:
 from __future__ import annotations
 
 import re
+from operator import attrgetter
 from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
 from zlib import crc32
 
 from effactor_interpreters.storage import outbox
 from effactor_interpreters.storage.message_seeds import with_seed_of
-from effactor_interpreters.storage.outbox import TIMER_PREFIX
-from effactor_interpreters.storage.transactions import as_key, execute
+from effactor_interpreters.storage.outbox import TIMER_PREFIX, OutboxEntry
+from effactor_interpreters.storage.transactions import as_key, execute, execute_many
 
 if TYPE_CHECKING:
     from effactor_interpreters.storage.outbox import HeldChannel
@@ -73,6 +74,30 @@ _DUE_BETWEEN: Final = """
     SELECT sender, receiver, id FROM effactor_channels JOIN effactor_outbox USING (sender, receiver)
     WHERE receiver LIKE $1 AND expires BETWEEN $2 AND $3 ORDER BY sender, receiver LIMIT 1
 """
+# The `expires` of a timer that is being delivered is the end of its lease, which is at most so many
+# seconds away. With that bound, the index skips the later timers.
+_LONGEST_LEASE: Final = 10
+
+
+def is_due(actor: str, now: str) -> str:
+    """Return the condition that `channel` is a due timer of an actor. The arguments are SQL."""
+    return f"""channel.sender = {actor} AND channel.receiver LIKE '{TIMER_PREFIX}%'
+        AND channel.expires <= {now} + {_LONGEST_LEASE}
+        AND (channel.holder <> '' OR channel.expires <= {now})"""
+
+
+# One crash may have had any cause. After more, only the outbox tries, because it counts them.
+_DUE_CHANNELS: Final = f"""
+    SELECT receiver FROM effactor_channels AS channel
+    WHERE {is_due("$1", "CAST($2 AS float8)")} AND crashes <= 1 ORDER BY expires, receiver
+"""  # noqa: S608 - of constants
+_UNHANDLED_ENTRY: Final = f"""
+    SELECT version, n, id, body, attempts, at FROM effactor_outbox AS entry
+    WHERE sender = $1 AND receiver = $2 AND state <> 'set_aside' AND error = ''
+        AND {outbox.DAMAGED_COLUMN} = '' AND NOT EXISTS (
+            SELECT 1 FROM effactor_replies WHERE name = $1 AND id = entry.id {{FOR_EACH_ROW}}
+        )
+"""  # noqa: S608 - of constants
 _FIND_ENTRY: Final = "SELECT 1 FROM effactor_outbox WHERE id = $1 AND sender = $2"
 
 
@@ -176,6 +201,13 @@ def cancel_all(actor: str) -> Transaction[None]:
 def is_set(actor: str, message_id: str) -> Transaction[bool]:
     """Return whether the timer that has sent a message was neither replaced nor cancelled."""
     return bool((yield from execute(_FIND_ENTRY, message_id, actor)))
+
+
+def overdue(actor: str, now: float) -> Transaction[list[OutboxEntry]]:
+    """Return an actor's due timers, without those that were handled or have failed, in order."""
+    channels = yield from execute(_DUE_CHANNELS, actor, now)
+    rows = yield from execute_many(_UNHANDLED_ENTRY, [(actor, name) for [name] in channels])
+    return sorted((OutboxEntry(*row) for row in rows), key=attrgetter("at"))
 
 
 def schedule_next_tick(

@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol, final
 
 from effactor._internal.arguments import to_seconds
 from effactor._internal.module_names import is_effactor_module
-from effactor._internal.quoting import error_text, quoted
+from effactor._internal.quoting import error_text
 from effactor.actors._envelope import SendOptions
 from effactor.actors._errors import AskFailed
 from effactor.actors._message import is_declared
@@ -38,6 +38,7 @@ from effactor_interpreters.runtime.persistence.encoding import encoding_of
 from effactor_interpreters.runtime.persistence.persistent_classes import is_stable
 from effactor_interpreters.runtime.state.chosen_ids import OwnId, is_chosen
 from effactor_interpreters.runtime.state.dead_letters import LATE
+from effactor_interpreters.runtime.state.envelope import MessageEnvelope
 from effactor_interpreters.runtime.topics.subscriptions import StoredPublisher
 from effactor_interpreters.runtime.topics.system_topics import Topics, topics_of
 from effactor_interpreters.storage.errors import StoreFailed
@@ -104,6 +105,13 @@ class DamagedEntry(Exception):
         super().__init__(describe_damage(column))
 
 
+class RefusedEntry(Exception):
+    """The handler has raised a declared error. It would do so again, so we do not retry."""
+
+    def __init__(self, error: Exception) -> None:
+        super().__init__(f"its handler has refused it with {error_text(error)}")
+
+
 def _is_json(text: str) -> bool:
     try:
         json.loads(text)
@@ -139,6 +147,13 @@ class _StoredTell(NamedTuple):
     expires: float | None
     seed: str = ""
 
+    def send_options(self, time_to_live: float | None = None) -> SendOptions:
+        fields = self.options
+        known = {name: fields[name] for name in _STORED_OPTIONS if name in fields}
+        if known.get("id"):
+            known["id"] = SeededId.of(known["id"], self.seed, is_chosen=_IS_ID_CHOSEN in fields)
+        return SendOptions(**known, headers=fields["headers"], time_to_live=time_to_live)
+
 
 class _StoredTimer(NamedTuple):
     """The body of a timer's entry. *interval* is in seconds, or None if the timer rings once."""
@@ -148,6 +163,10 @@ class _StoredTimer(NamedTuple):
     options: dict[str, Any]
     interval: float | None
     seed: str = ""
+
+    def as_tell(self, message_id: str) -> _StoredTell:
+        options = self.options | {"id": message_id}
+        return _StoredTell(self.path, self.message, options, None, self.seed)
 
 
 class _StoredPublish(NamedTuple):
@@ -400,12 +419,28 @@ class Receivers:
     async def send_timer(self, need: Need, sender: str, entry: OutboxEntry) -> float | None:
         """Like `send`, for a timer. Return its interval in seconds, or None if it rings once."""
         timer = self._decode(_StoredTimer, entry.body)
-        options = timer.options | {"id": entry.id}
-        await self._tell(need, _StoredTell(timer.path, timer.message, options, None, timer.seed))
+        try:
+            await self._tell(need, timer.as_tell(entry.id))
+        except RefusedEntry as error:
+            if timer.interval is None:
+                raise
+            self._system.log.warning("%s continues with its next tick: %s", sender, error)
         if self._stored_key(timer.path) not in {sender, None}:
             # The actor has not found the timer among its own, and so has ignored the message.
             raise DamagedEntry("sender")
         return timer.interval
+
+    def copy_of_timer(self, actor: Cell, entry: OutboxEntry) -> MessageEnvelope | None:
+        """Return the message of a timer of *actor* as a tell, or None if the entry is unusable."""
+        try:
+            timer = self._decode(_StoredTimer, entry.body)
+            options = timer.as_tell(entry.id).send_options()
+        except Exception:
+            return None  # the timer's own delivery meets the same error, and reports it
+        timer_id = TimerId.parse(entry.id)
+        if timer.path != actor.ref.path or timer_id is None or not timer_id.belongs_to(timer.path):
+            return None
+        return MessageEnvelope(actor, timer.message, "tell", None, options, None)
 
     def _stored_key(self, path: str) -> str | None:
         """Return the name of an actor's row, or None unless the actor runs and is persistent."""
@@ -455,7 +490,8 @@ class Receivers:
             await confirmation
 
     async def _tell(self, need: Need, tell: _StoredTell, time_to_live: float | None = None) -> None:
-        path, message, fields, _, seed = tell
+        path = tell.path
+        message = tell.message
         if not _is_path_for(need, path):
             raise DamagedEntry("body")
         system = self._system
@@ -463,10 +499,7 @@ class Receivers:
             reason = "the message waited longer than its time to live"
             system.dead_letter(message, self._full_path(path), reason, LATE)
             return
-        known = {name: fields[name] for name in _STORED_OPTIONS if name in fields}
-        if known.get("id"):
-            known["id"] = SeededId.of(known["id"], seed, is_chosen=_IS_ID_CHOSEN in fields)
-        options = SendOptions(**known, headers=fields["headers"], time_to_live=time_to_live)
+        options = tell.send_options(time_to_live)
         ref: ActorRef[Any] = ActorRef[Any].at(path)
         cell = receiver(system, ref)
         if cell is None:
@@ -484,11 +517,10 @@ class Receivers:
         except (AskFailed, StoreFailed):
             raise
         except Exception as error:
-            if not is_declared(message, error):
-                system.world.report_failure(cell, message, error)  # log it like any failed tell
-                raise
-            text = "%s has refused %s, which a persistent actor sent with tell: %s"
-            system.log.warning(text, cell.full_path, quoted(message), error_text(error))
+            if is_declared(message, error):
+                raise RefusedEntry(error) from error
+            system.world.report_failure(cell, message, error)  # log it like any failed tell
+            raise
         finally:
             self.waiting_tasks.pop((path, options.id), None)
 

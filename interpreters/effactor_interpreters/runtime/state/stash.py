@@ -91,7 +91,10 @@ def stash_message(cell: Cell, message: object, reply: Reply | None) -> None:
     if type(item) is MessageEnvelope and item.timer is not None:
         item.timer.put_back()
     cell = cell.front
-    if cell.is_alive:
+    if cell.is_alive and type(item) is MessageEnvelope and item.gives_way_to:
+        cell.system.world.put_back(cell, [*item.gives_way_to, item])
+        item.gives_way_to = ()
+    elif cell.is_alive:
         cell.extras.stashed.append(item)
         if reply is not None and type(item) is MessageEnvelope:
             start_expiry_timer(item, reply)
