@@ -651,7 +651,7 @@ async def test_a_cycle_across_replicas_ends_at_the_ask_of_a_placed_actor(
         await bank.ask(Add(1))
 
     class AccountAtHome(Counter, persistent="account"):
-        pass
+        __module__ = Account.__module__  # so it belongs to the same service
 
     wanted = "SELECT id FROM effactor_actors WHERE wanted IS NOT NULL"
     is_bank_busy = asyncio.Event()

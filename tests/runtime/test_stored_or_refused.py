@@ -192,6 +192,20 @@ async def test_a_message_that_the_outbox_cannot_hold_fails_the_handler(way: str,
 
 
 @simulated
+async def test_a_tell_to_a_persistent_actor_of_another_system_is_refused() -> None:
+    class Payer(Wallet):
+        def on_receive(self, message: int) -> int:
+            payee.tell_nowait(message)
+            return 0
+
+    async with ActorSystem(store="other.db") as other:
+        payee = await other.spawn(Wallet, "bob")
+        with pytest.raises(RuntimeError, match="bob belongs to another system"):
+            await deposit(Payer)
+        assert await payee.ask(0) == 0
+
+
+@simulated
 async def test_a_handler_starts_a_run_only_where_a_durable_can_store_it() -> None:
     sender: Any = virtual(Sender, "ada")
     async with ActorSystem(store=SHOP) as system:

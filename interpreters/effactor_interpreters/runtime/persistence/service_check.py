@@ -64,7 +64,8 @@ class ServiceCheck(Part):
         self._names_of_durables: list[str] = []
         self._names_by_store: dict[Store, _Name] = {}  # for the stores that have our runs
         self._checked: set[tuple[Store, type[Actor[Any]]]] = set()
-        self._first_use = asyncio.Lock()
+        self._named: set[Store] = set()  # the stores in which we have saved `service`
+        self._saving = asyncio.Lock()
 
     @override
     async def start(self) -> None:
@@ -84,12 +85,9 @@ class ServiceCheck(Part):
 
     async def check_class(self, store: Store, cls: type[Actor[Any]]) -> None:
         """Raise `ValueError` if the states of a persistent class would be another service's."""
-        if (store, cls) in self._checked:
-            return
-        async with self._first_use:  # many actors of a class may start at once
-            if (store, cls) not in self._checked:
-                await self._check(store, "ActorSystem", cls, is_complete=True)
-                self._checked.add((store, cls))
+        if (store, cls) not in self._checked:
+            await self._check(store, "ActorSystem", cls, is_complete=True)
+            self._checked.add((store, cls))
 
     async def _check(
         self, store: Store, where: str, used: type[Actor[Any]] | None, *, is_complete: bool
@@ -104,10 +102,15 @@ class ServiceCheck(Part):
         if not (has_code or self.service):
             return
         if await self._run(store, partial(services.check_claim, claim), writes=False):
-            await self._run(store, partial(services.save_claim, claim), writes=True)
-        if claim.name == self.service:  # the engine of a `Durable` saves any other name
+            # Many actors of a new class may start at once, and only the first needs to write.
+            async with self._saving:
+                if (store, used) not in self._checked:
+                    await self._run(store, partial(services.save_claim, claim), writes=True)
+        # The engine of a `Durable` saves any other name.
+        if claim.name == self.service and store not in self._named:
             enter = partial(services.enter_name, where, claim.name, store.path)
             await self._run(store, enter, writes=True)
+            self._named.add(store)
 
     async def _run(self, store: Store, make: Callable[[], Transaction[A]], *, writes: bool) -> A:
         from effactor_interpreters.storage.sqlite import SqliteDatabase, run_transaction
