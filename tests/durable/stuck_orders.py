@@ -145,6 +145,13 @@ async def redeem_voucher(run: str) -> None:
         await asyncio.sleep(DAY)
 
 
+async def pay_fee(run: str) -> None:
+    await checkpoint("fee", str, "in euros" if is_broken() else "in cents")
+    if SHOP.release == "earlier":
+        SHOP.attempts[f"{run} has a checkpoint"] += 1
+        await asyncio.sleep(DAY)
+
+
 @dataclass(frozen=True)
 class Weigh(Effect[None]):
     run: str
@@ -428,6 +435,12 @@ CAUSES: Final[dict[str, Cause]] = {
         _NO_STATE,
         "cannot be read",
         lambda run: free_call(redeem_voucher, run),
+        is_from_earlier=True,
+    ),
+    "new-checkpoint": Cause(
+        "A step is stopped",
+        "begins a new checkpoint",
+        lambda run: free_call(pay_fee, run),
         is_from_earlier=True,
     ),
     "generator-exit": Cause(_NO_STATE, "GeneratorExit", lambda run: free_call(leave, run)),

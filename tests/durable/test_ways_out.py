@@ -81,6 +81,7 @@ VERBS: Final = ("resume", "fail", "cancel")
 SHIPPED: Final = ["charge", "ship"]
 REFUNDED: Final = ["charge", "refund"]
 SUSPENDED_IN_STEP: Final = ("crashes", "cleanup-crashes", "no-handler")
+AFTER_CHECKPOINT: Final = ("checkpoint", "new-checkpoint")
 
 
 def documented_rows() -> dict[str, dict[str, str]]:
@@ -173,7 +174,7 @@ async def check_preview(durable: Durable, cell: Cell) -> None:
 
 async def start_earlier(durable: Durable, cell: Cell) -> None:
     async def is_ready() -> bool:
-        if cell.name == "checkpoint":
+        if cell.name in AFTER_CHECKPOINT:
             return bool(SHOP.attempts[f"{cell.run} has a checkpoint"])
         if cell.name in SUSPENDED_IN_STEP:
             return bool(SHOP.attempts[cell.run])
@@ -187,7 +188,7 @@ async def start_earlier(durable: Durable, cell: Cell) -> None:
 async def get_stuck(durable: Durable, cell: Cell) -> None:
     if not CAUSES[cell.name].is_from_earlier:
         await start(durable, cell)
-    elif cell.name not in {*SUSPENDED_IN_STEP, "checkpoint", "unusable-signal"}:
+    elif cell.name not in {*SUSPENDED_IN_STEP, *AFTER_CHECKPOINT, "unusable-signal"}:
         await durable.signal(cell.run, "deployed")
 
     async def is_stuck() -> bool:
@@ -234,6 +235,7 @@ async def use_verb(durable: Durable, cell: Cell) -> None:
         "cleans up": ("failed" if cell.verb == "fail" else "cancelled", REFUNDED),
         "skips that cleanup": ("failed", ["charge"]),
         "drops the message": ("succeeded", SHIPPED),
+        "makes the new calls": ("succeeded", SHIPPED),
     }
     assert (state, SHOP.books[run]) == ends[cell.expected()]
     assert not await durable.cancel(run)
