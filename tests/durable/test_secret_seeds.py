@@ -219,6 +219,7 @@ async def test_no_secret_follows_from_the_label_that_a_run_gets_after_again(
     derived = seeds.derived
 
     def with_equal_labels(seed: str, purpose: str) -> bytes:
+        purpose = purpose.partition(" at ")[0]  # the due time of a cron differs too
         return derived(seeds.label_of(seed) if purpose == "label after Again" else seed, purpose)
 
     monkeypatch.setattr(seeds, "derived", with_equal_labels)
