@@ -177,7 +177,7 @@ class Tenant:
                     await self._send(None)
             elif draw < 0.35:
                 value = self._random.choice(list(self._sent))
-                await self._client.signal(self._id, "edit", value, key=value, start=start)
+                await self._send_again(value, start)
             else:
                 # A burst is more than a program holds in memory, so the rest stays in the inbox.
                 for _ in range(40 if draw > 0.99 else 1):
@@ -191,6 +191,15 @@ class Tenant:
         self._sent[value] = _Sent(name, began, next(self._clock))
         if start is not None:
             self._last_start = max(self._last_start, began)
+
+    async def _send_again(self, value: str, start: Program[Any, Any]) -> None:
+        """Use a key again. That is refused exactly if the name differs."""
+        is_refused = False
+        try:
+            await self._client.signal(self._id, "edit", value, key=value, start=start)
+        except ValueError:
+            is_refused = True
+        assert is_refused == (self._sent[value].name != "edit")
 
     async def _wait_for_last_round(self) -> None:
         while True:

@@ -128,7 +128,8 @@ class Office:
         if random.random() < 0.5:
             return command
         may_repeat = command.run not in _DESKS or not self._prunes
-        return command._replace(key=f"key {random.randrange(3)}" if may_repeat else command.value)
+        repeated = f"{command.name} {random.randrange(3)}"  # a key stands for one name
+        return command._replace(key=repeated if may_repeat else command.value)
 
     # ------------------------------------------------------------ making calls
 

@@ -35,6 +35,8 @@ asyncpg: Any = import_module("asyncpg")
 OVERTAKEN: Final = "the id was started with a different call in the meantime"
 WITHOUT_ROUNDS: Final = "the id was started without start= in the meantime"
 PRUNED: Final = "the run was pruned before the signal reached it"
+USED_KEY: Final = "a signal of another name has used its key in the meantime"
+WAITING_CALL: Final = "a start= with other arguments waits for its round"
 _IS_ANYBODY_BLOCKED: Final = "SELECT FROM pg_locks WHERE NOT granted"
 
 
@@ -231,6 +233,35 @@ async def repeats_a_key(start: Any, stage: Stage) -> None:
         await stage.result()
 
 
+async def uses_a_key_for_two_names(stage: Stage) -> None:
+    await stage.start(reader())
+    await stage.signal("early", key="stored")
+    user = await stage.begin()
+    await stage.signal("late", key="requested", connection=user)
+    for key in "stored", "requested":
+        with pytest.raises(ValueError, match="a signal of another name"):
+            await stage.signal("other", key=key, connection=user)
+    await stage.signal("go", "direct", key="requested")
+    await stage.result()
+    await user.execute("COMMIT")
+
+
+async def replaces_a_waiting_call(stage: Stage) -> None:
+    late = await stage.begin()
+    await stage.signal("job", start=reader("late"), connection=late)
+    user = await stage.begin()
+    for label in "first", "second":
+        await stage.signal("job", start=reader(label), connection=user)
+    with pytest.raises(ValueError, match="waits for its round"):
+        await stage.signal("job", start=reader("third"), connection=user)
+    await user.execute("COMMIT")
+    await stage.durable.status(stage.run)  # it admits the requests
+    with pytest.raises(ValueError, match="waits for its round"):
+        await stage.signal("job", start=reader("third"), connection=await stage.begin())
+    await late.execute("COMMIT")
+    await stage.durable.terminate(stage.run)
+
+
 async def is_rolled_back(stage: Stage) -> None:
     user = await stage.begin()
     await stage.start(reader(), connection=user)
@@ -292,6 +323,12 @@ CASES: Final = {
     ),
     "key": Case(partial(repeats_a_key, None), End("first once")),
     "key of a round": Case(partial(repeats_a_key, reader()), End("first once", 1)),
+    "key of another name": Case(
+        uses_a_key_for_two_names, End("first direct", unread=("early",), set_aside=(USED_KEY,))
+    ),
+    "waiting call": Case(
+        replaces_a_waiting_call, End("cancelled", 1, ("job",), 2, (WAITING_CALL,))
+    ),
     "rollback": Case(is_rolled_back, End("no run")),
     "savepoint": Case(is_partly_rolled_back, End("first kept")),
 }

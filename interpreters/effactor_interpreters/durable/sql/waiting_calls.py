@@ -10,14 +10,13 @@ a deployment must be able to replace the workflow of an id.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
-from effactor.programs._signals import is_reserved
 from effactor_interpreters.durable.records.damage import numbers_in
 from effactor_interpreters.durable.records.programs import ProgramCall
 from effactor_interpreters.durable.records.signal_errors import waiting_call_error
 from effactor_interpreters.durable.records.signal_marks import has_start
-from effactor_interpreters.durable.sql import inbox
+from effactor_interpreters.durable.sql.inbox import IS_USER_SIGNAL
 from effactor_interpreters.storage.transactions import execute
 
 if TYPE_CHECKING:
@@ -25,17 +24,38 @@ if TYPE_CHECKING:
 
     from effactor_interpreters.storage.transactions import Transaction
 
-_READ_LATEST_CALL: Final = """
-    SELECT later.program, later.call, later.digest, body, unread,
-        state IN ('running', 'stuck'), effactor_runs.digest, generation > first_generation
-    FROM effactor_rounds AS later JOIN effactor_runs ON id = run WHERE run = $1
-"""
-_READ_SIGNALS: Final = """
-    SELECT n, key, detail FROM effactor_events WHERE run = $1 AND kind = 'signal'
-"""
+_READ_LATEST_CALL: Final = "SELECT program, call, digest, body FROM effactor_rounds WHERE run = $1"
+# Selects the fields of `_Signal`. It is one statement, because a user's transaction holds no lock,
+# while signals move from the inbox to the journal.
+_READ_SIGNALS: Final = f"""
+    SELECT signal.*, state IN ('running', 'stuck'), effactor_runs.program, effactor_runs.digest,
+        generation > first_generation, unread
+    FROM (
+        SELECT false AS is_in_inbox, n, detail FROM effactor_events
+        WHERE run = $1 AND {IS_USER_SIGNAL}
+        UNION ALL
+        SELECT true, n,
+            coalesce((SELECT body FROM effactor_inbox WHERE run = $1 AND n = -item.n), '')
+        FROM effactor_inbox AS item WHERE run = $1 AND {IS_USER_SIGNAL}
+    ) AS signal, effactor_runs JOIN effactor_rounds ON id = run
+    WHERE id = $1 ORDER BY is_in_inbox, n
+"""  # noqa: S608 - of constants
 _IS_UNFINISHED: Final = """
     SELECT 1 FROM effactor_runs WHERE id = $1 AND state IN ('running', 'stuck')
 """
+
+
+class _Signal(NamedTuple):
+    """A signal in the journal or in the inbox, followed by the columns of the latest round."""
+
+    is_in_inbox: bool
+    number: int
+    link: str
+    is_unfinished: bool
+    program: str
+    digest: str
+    has_continued: bool  # whether the round has returned `Again`, and so has lost its first events
+    unread_events: str
 
 
 def check(run: str, start: ProgramCall, requested: Sequence[ProgramCall] = ()) -> Transaction[None]:
@@ -63,19 +83,20 @@ def _replaces_stored_call(run: str, start: ProgramCall) -> Transaction[bool]:
     rows = yield from execute(_READ_LATEST_CALL, run)
     if not rows:
         return False
-    [[*columns, unread, is_unfinished, digest_of_round, has_continued]] = rows
-    latest = ProgramCall(*columns)
+    latest = ProgramCall(*rows[0])
     if not _conflicts(latest, start):
         return False
-    links = [item.link for item in (yield from inbox.read_items(run)) if item.is_user_signal]
-    if not is_unfinished:
-        # A call that has had its round is over, even if that round has left signals behind.
-        return not latest.has_digest(digest_of_round) and any(map(has_start, links))
-    signals = yield from execute(_READ_SIGNALS, run)
-    in_journal = {number: link for number, name, link in signals if not is_reserved(name)}
-    unread_links = [in_journal.pop(number, "") for number in numbers_in(str(unread))]
-    links = unread_links + links
-    has_read_signal = has_continued or bool(in_journal)
-    if not has_read_signal:
-        del links[:1]  # the oldest signal has begun this round
-    return any(map(has_start, links))
+    signals = [_Signal(*row) for row in (yield from execute(_READ_SIGNALS, run))]
+    if not signals:
+        return False
+    latest_round = signals[0]
+    unread_events = set(numbers_in(str(latest_round.unread_events)))
+    unread = [each for each in signals if each.is_in_inbox or each.number in unread_events]
+    if not latest_round.is_unfinished:
+        # The signals that a round has left go to the next `start=`. Only a call that was queued
+        # behind other arguments of its workflow stands for a job, which has not had its round.
+        if latest.name != latest_round.program or latest.has_digest(latest_round.digest):
+            return False
+    elif len(unread) == len(signals) and not latest_round.has_continued:
+        del unread[0]  # the round has read nothing, so the oldest signal has begun it
+    return any(has_start(signal.link) for signal in unread)
