@@ -215,7 +215,7 @@ class _Draw:
             guards.append("release at the end of the run")
         # Without `Durable`, nothing refuses Python's own cleanup, and nothing protects it.
         if "refusals" in self._features and self._setting.is_durable:
-            guards.extend(["finally", "except and raise", "except and fail"])
+            guards.extend(["finally", "with", "except and raise", "except and fail"])
 
         inside = replace(place, is_in_job=place.is_in_job or is_job)
         parts = [self._charge(), *self._parts(inside)]

@@ -12,6 +12,7 @@ oracle.
 
 from __future__ import annotations
 
+from contextlib import ExitStack
 from dataclasses import dataclass, fields
 from functools import partial
 from itertools import chain
@@ -92,6 +93,7 @@ Guard = Literal[
     "acquire_release",
     "release at the end of the run",
     "finally",
+    "with",
     "except and raise",
     "except and fail",
 ]
@@ -474,6 +476,13 @@ def with_finally(work: Buying, debt: Debt) -> Do[list[int], Any]:
 
 
 @program
+def in_with_block(work: Buying) -> Do[list[int], Any]:
+    """Unless a run refuses this block, it keeps the money: the block cannot take a refund step."""
+    with ExitStack():
+        return (yield from work)
+
+
+@program
 def with_except_and_raise(work: Buying, refund: Untyped) -> Do[list[int], Any]:
     try:
         return (yield from work)
@@ -498,6 +507,8 @@ def guarded(guard: Guard, work: Buying, refund: Untyped) -> Do[list[int], Any]:
     match guard:
         case "finally" if here.has_bugs:
             return (yield from with_finally(work, debt))
+        case "with" if here.has_bugs:
+            return (yield from in_with_block(work))
         case "except and raise" if here.has_bugs:
             return (yield from with_except_and_raise(work, refund))
         case "except and fail" if here.has_bugs:
@@ -508,7 +519,7 @@ def guarded(guard: Guard, work: Buying, refund: Untyped) -> Do[list[int], Any]:
             return (yield from work.on_interrupt(settle(debt)).on_error(settle(debt)))
         case "ensure" | "finally":
             return (yield from deliver(work, debt).ensure(settle(debt)))
-        case "bracket":
+        case "bracket" | "with":
             bracketed: Buying = bracket(pure(debt), partial(deliver, work), settle)
             return (yield from bracketed)
         case "acquire_release":

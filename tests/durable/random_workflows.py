@@ -74,6 +74,9 @@ class Outside:
         await asyncio.sleep(seconds)
         return result
 
+    def note_and_change(self, label: str, given: list[str]) -> str:
+        return self.note(f"changing {label}", given.pop())
+
     def act_and_raise(self, label: str, given: str) -> None:
         self.note(label, given)
         raise ConnectionError(label)
@@ -113,6 +116,8 @@ class Outside:
                 return (yield from free_call(self.act, node.label, given, node.seconds))
             case "def step":
                 return (yield from free_call(self.note, node.label, given))
+            case "changing step":
+                return (yield from free_call(self.note_and_change, node.label, [given]))
             case "retry":
                 flaky = free_call(self.fail_once, node.label).refine(ConnectionError)
                 return (yield from flaky.retry(spaced(node.seconds) & recurs(2)))
@@ -216,6 +221,12 @@ def _labelled(node: Node, numbers: Iterator[int]) -> Node:
 def steady_workflows() -> st.SearchStrategy[Node]:
     """Workflows whose results and effects do not depend on how long anything takes."""
     return _trees([*_LEAVES, "signal"], ["fork", "saga", "ensure"], st.just(NEVER))
+
+
+def changing_workflows() -> st.SearchStrategy[Node]:
+    """Steady workflows in which some steps change their arguments."""
+    leaves = [*_LEAVES, "changing step", "changing step"]
+    return _trees(leaves, ["fork", "saga", "ensure"], st.just(NEVER))
 
 
 def looping_workflows(*, has_equal_branches: bool) -> st.SearchStrategy[Node]:

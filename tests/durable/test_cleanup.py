@@ -362,7 +362,7 @@ def logging_with_a_typo() -> Do[None, Any]:
     try:
         yield from NEVER
     finally:
-        bug()
+        yield from free_log("info", "ended", details=bug())
 
 
 @on_each_engine

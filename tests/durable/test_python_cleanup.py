@@ -5,17 +5,22 @@ from __future__ import annotations
 import importlib.util
 import linecache
 import sys
+from contextlib import ExitStack
 from itertools import count
 from textwrap import indent
 from typing import TYPE_CHECKING, Any, Final
 
 import pytest
+from durable.every_engine import on_every_engine
+from format_6 import starting_in_format_6
+from lives import process
 
-from effactor import ActorSystem
+from effactor import ActorSystem, Do, free_wait_for_signal, program
 from effactor.durable import Durable
 from effactor.errors import RunStuck
 from effactor.interpreters import simulate
 from effactor_interpreters.durable.machine.python_cleanup import (
+    CleanupStep,
     cleanup_step_of_function,
     cleanup_step_of_helpers,
     cleanup_steps_from,
@@ -25,10 +30,13 @@ if TYPE_CHECKING:
     from collections.abc import Callable
     from pathlib import Path
 
+    from lives import Engine
+
     Load = Callable[[str], Any]
 
 _HEAD: Final = """\
-import builtins, functools, effactor
+import builtins, contextlib, functools, effactor
+from contextlib import ExitStack, contextmanager, nullcontext, suppress
 from unittest.mock import Mock
 from effactor import fail, free_call, free_log, free_now, free_sleep, program, pure
 from effactor import free_log as log
@@ -76,6 +84,19 @@ def recursive_in_parts():
 
 exec("@program\\ndef without_source(): yield from refund")
 mock = Mock()
+held = []
+ignoring = suppress(KeyError)
+
+def tolerant():
+    return suppress(KeyError)
+
+@contextmanager
+def reserved():
+    held.append("seat")
+    try:
+        yield
+    finally:
+        held.pop()
 
 @program
 def recursive():
@@ -173,12 +194,114 @@ def test_which_clauses_are_refused(clauses: str, load: Load) -> None:
     assert (step is not None) == (clauses in REFUSED)
 
 
+EARLY: Final = [
+    "with reserved(): yield from refund",
+    "with reserved(): yield from report_and_refund()",
+    "with mock: yield from refund",
+    "with ExitStack(): yield from refund",
+    "with suppress(KeyError), reserved(): yield from refund",
+    "with reserved(), nullcontext((yield from refund)): pass",
+    "with reserved() if ALL else nullcontext(): yield from refund",
+    "with suppress(KeyError):\n    with reserved(): yield from refund",
+    "guard = nullcontext()\nif ALL: guard = reserved()\nwith guard: yield from refund",
+    "guard = nullcontext()\nfor guard in ALL: pass\nwith guard: yield from refund",
+    "if ALL: given = nullcontext()\nwith given: yield from refund",
+    "guard = guard\nwith guard: yield from refund",
+    "from contextlib import closing as suppress\nwith suppress(mock): yield from refund",
+    "try: yield from refund\nfinally: held.pop()",
+    "try: yield from refund\nfinally: seat = held.pop()",
+    "try: yield from refund\nfinally:\n    if held: len(held.pop())",
+    "try: pass\nexcept KeyError: yield from refund\nfinally: held.pop()",
+    "try: pass\nexcept KeyError: pass\nelse: yield from refund\nfinally: held.pop()",
+    "try: yield from refund\nexcept: held.pop(); raise",
+    "try: yield from refund\nexcept (KeyError, BaseException): held.pop(); raise",
+    "try: yield from refund\nexcept GeneratorExit: held.pop(); raise",
+]
+NOT_EARLY: Final = [
+    "with reserved(): pass\nyield from refund",
+    "with reserved(): yield from report()",
+    "with reserved(): yield 1",
+    "with reserved():\n    def later(): yield from refund\nyield from refund",
+    "with ExitStack((yield from refund)): pass",
+    "with suppress(KeyError), nullcontext(): yield from refund",
+    "with contextlib.suppress(KeyError): yield from refund",
+    "with ignoring: yield from refund",
+    "with tolerant(): yield from refund",
+    "with suppress(KeyError) if ALL else nullcontext(): yield from refund",
+    "guard = nullcontext()\nif ALL: guard = tolerant()\nwith guard: yield from refund",
+    "from contextlib import suppress as quiet\nwith quiet(KeyError): yield from refund",
+    "import contextlib\nwith contextlib.suppress(KeyError): yield from refund",
+    "try: held.pop()\nfinally: held.pop()\nyield from refund",
+    "try: yield from report()\nfinally: held.pop()",
+    "try: yield from refund\nfinally: seats = len(held)",
+    "try: yield from refund\nfinally: yield from log('info', ' '.join(held))",
+    "try: yield from refund\nexcept Exception: held.pop(); raise",
+    "try: yield from refund\nexcept BaseException as error: raise KeyError(error)",
+    "try: yield from refund\nexcept GeneratorExit: raise\nexcept: held.pop(); raise",
+]
+
+
+@pytest.mark.parametrize("body", [*EARLY, *NOT_EARLY])
+def test_which_plain_cleanups_around_a_step_are_refused(body: str, load: Load) -> None:
+    module = load(f"@program\ndef block(given=None):\n{indent(body, '    ')}\n")
+    cleanup = cleanup_step_of_function(body_of(module.block))
+    assert (cleanup is not None) == (body in EARLY)
+
+
+held_seats: list[str] = []
+
+
+def hold_seat() -> Do[None]:
+    with ExitStack() as stack:
+        held_seats.append("7A")
+        stack.callback(held_seats.pop)
+        yield from free_wait_for_signal("paid")
+
+
+@program
+def book() -> Do[None]:
+    yield from hold_seat()
+
+
+@on_every_engine
+async def test_a_run_refuses_a_with_block_around_a_wait(engine: Engine) -> None:
+    async with engine.process(book) as durable:
+        with pytest.raises(RunStuck, match=r"a `with` block around a step.*bracket.*ensure"):
+            await durable.run(book(), id=engine.id)
+        [key] = await durable.check()
+    assert key == f"{__file__}:{hold_seat.__code__.co_firstlineno + 1}"
+    assert held_seats == []
+
+
+async def test_a_run_of_format_6_is_refused_only_a_step_in_finally(
+    load: Load, tmp_path: Path
+) -> None:
+    module = load(
+        block_with("finally: held.clear()")
+        + "def helper():\n    with reserved(): yield from step_in_finally()\n"
+        + block_with(REFUSED[0], "step_in_finally").removeprefix("@program\n")
+        + "@program\ndef both(): yield from helper()\n"
+    )
+    async with process(book, module.block, module.both, path=tmp_path / "runs.db") as durable:
+        with starting_in_format_6():
+            await durable.start(book(), id="with")
+            await durable.start(module.block(), id="call")
+            await durable.start(module.both(), id="step")
+        await durable.signal("with", "paid")
+        await durable.result("with")
+        await durable.result("call")
+        with pytest.raises(RunStuck, match="has a step in `finally`"):
+            await durable.result("step")
+        with pytest.raises(RunStuck, match="has a call in `finally` around a step"):
+            await durable.run(module.block(), id="new")
+
+
 def test_the_first_step_is_named_with_its_line_and_its_cure(load: Load) -> None:
     clauses = "except Exception:\n    yield from free_call(print, 1)\n    raise\n"
     module = load(block_with(clauses + "finally:\n    yield from refund"))
     line = _HEAD.count("\n") + 6
     step = cleanup_step_of_function(body_of(module.block))
-    assert step is not None
+    assert isinstance(step, CleanupStep)
     assert (step.block, step.file, step.line) == ("block", module.__file__, line)
     assert "has a step in an `except` that takes every exception" in step.refusal
     assert step.advice.startswith("move the `try` block into a function with @program")
@@ -205,7 +328,7 @@ def test_a_step_is_only_advised_as_the_cleanup_if_it_does_the_same_there(
 ) -> None:
     module = load(f"@program\ndef block():\n    try: {body}\n    {clause}\n")
     [step] = cleanup_steps_from([body_of(module.block)])
-    assert advice in step.advice
+    assert advice in step.refusal
 
 
 @pytest.mark.parametrize(

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import time
 from collections import Counter
 from contextlib import suppress
 from dataclasses import replace
@@ -24,9 +25,9 @@ from durable.random_workflows import (
 from effort import scaled
 from hypothesis import event, given, settings
 from hypothesis import strategies as st
-from lives import as_main, outsider, process
+from lives import as_main, events_of, outsider, process
 
-from effactor.durable import Durable
+from effactor.durable import CheckedRuns, Durable
 from effactor.errors import RunStuck
 from effactor.interpreters import simulate
 
@@ -95,6 +96,11 @@ async def finish(durable: Durable) -> object:
     return await durable.result("r")
 
 
+def misfits(named: CheckedRuns) -> list[str]:
+    """List the runs that `check` names, except for those that fit and would only time out."""
+    return [run for run, error in named.items() if "would time out at once" not in str(error)]
+
+
 async def deploy(old: Node, new: Node, at: float) -> str:
     """Deploy under a run; check it against the new code without a replay; return its fate."""
     outside = WatchedOutside()
@@ -109,14 +115,18 @@ async def deploy(old: Node, new: Node, at: float) -> str:
     main = as_main(outside.program(new))
     async with outsider(main) as other:
         named = await other.check()
+    deployed_at = time.time()
     async with process(main) as durable:
         try:
             result = await finish(durable)
         except RunStuck:
-            assert list(named) == ["r"]
+            assert misfits(named) == ["r"]
             assert outside.calls == calls_before
             return "stuck"
-    assert named == {}
+        timeouts = [each.at for each in await events_of(durable) if each.kind == "timeout"]
+    has_timed_out_at_once = any(abs(at - deployed_at) < 0.1 for at in timeouts)
+    assert misfits(named) == []
+    assert list(named) == (["r"] if has_timed_out_at_once else [])
 
     fresh = Outside()
     main = as_main(fresh.program(reference))
@@ -194,6 +204,10 @@ def test_after_a_tuning_a_run_continues(old: Node, at: float, data: st.DataObjec
     assert fate != "stuck"
 
 
+def test_a_run_continues_past_a_shortened_timeout_that_check_has_named() -> None:
+    assert fate_of(Node("expired wait", seconds=5), Node("expired wait"), 2.25) == "right"
+
+
 class Deployment(NamedTuple):
     """A version of a workflow, and for how long its process lives."""
 
@@ -225,14 +239,14 @@ async def deploy_in_turn(versions: list[Deployment]) -> bool:
     for workflow, seconds in versions:
         main = as_main(outside.program(workflow))
         async with outsider(main) as web:
-            if not await web.check():
+            if not misfits(await web.check()):
                 fitting = main
         async with process(main) as durable:
             with suppress(LookupError):  # the run has ended
                 await durable.signal("r", SIGNAL)
             await asyncio.sleep(seconds)
         async with outsider(fitting) as web:
-            assert await web.check() == {}
+            assert misfits(await web.check()) == []
     async with process(fitting) as durable:
         await finish(durable)
     return True

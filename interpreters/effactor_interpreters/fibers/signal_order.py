@@ -78,7 +78,7 @@ class SignalOrder:
 
     def admits(self, fiber: Fiber) -> bool:
         """Return whether *fiber* may get the oldest of all signals now. If so, it must get it."""
-        if self._held or self._is_other_receiver_busy(fiber):
+        if self._held or may_win_first(self._last_receiver, fiber):
             return False
         self._last_receiver = fiber
         return True
@@ -87,14 +87,6 @@ class SignalOrder:
         if not self._held:
             self._release_after_ready_fibers()
         heappush(self._held, signal)
-
-    def _is_other_receiver_busy(self, fiber: Fiber) -> bool:
-        """Return whether another branch has got the last signal, and may be about to win."""
-        if self._last_receiver is None:
-            return False
-        own = set(ancestors(fiber))
-        others = [each for each in ancestors(self._last_receiver) if each not in own]
-        return _has_ready_fiber(others[-1:])
 
     def _release_after_ready_fibers(self) -> None:
         # The fibers of one owner take their turns in order, also in the simulator.
@@ -114,6 +106,15 @@ class SignalOrder:
                     break
         if self._held:
             self._release_after_ready_fibers()
+
+
+def may_win_first(receiver: Fiber | None, fiber: Fiber) -> bool:
+    """Return whether a signal's *receiver* is in another branch than *fiber*, which still runs."""
+    if receiver is None:
+        return False
+    own = set(ancestors(fiber))
+    others = [each for each in ancestors(receiver) if each not in own]
+    return _has_ready_fiber(others[-1:])
 
 
 def _has_ready_fiber(fibers: Sequence[Fiber]) -> bool:

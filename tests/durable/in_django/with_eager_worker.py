@@ -123,6 +123,16 @@ def test_a_start_and_a_signal_return_when_the_run_waits_or_has_ended() -> None:
 
 
 @eagerly
+def test_the_oldest_signal_wins_a_race() -> None:
+    answer = race(free_wait_for_signal("approve"), free_wait_for_signal("reject"))
+    start(lambda: free_wait_for_signal("go").then(answer))
+    with transaction.atomic():
+        for name in "reject", "approve", "go":
+            durable.signal("r", name, name)
+    assert durable.result("r") == "reject"
+
+
+@eagerly
 @in_both_kinds_of_tests
 def test_steps_begin_when_the_outermost_block_ends() -> None:
     with transaction.atomic():

@@ -78,6 +78,7 @@ from effactor_interpreters.fibers.coordination import WRONG_SIGNAL_TYPE
 from effactor_interpreters.fibers.discarded_programs import text_of_program
 from effactor_interpreters.fibers.outcomes import SUSPENDED, WorkflowRefused
 from effactor_interpreters.fibers.parallel import outermost_race
+from effactor_interpreters.fibers.signal_order import may_win_first
 from effactor_interpreters.fibers.signal_types import check_signal_type
 from effactor_interpreters.runtime.system.operations import log_line
 from effactor_interpreters.storage.values import is_same_digest
@@ -183,8 +184,8 @@ class Requests:
         # The signals that the program has not received yet, by signal name.
         self._unread: dict[str, deque[JournalEvent]] = {}
         self._has_deferred = False  # whether a wait may have left a signal to `deliver_deferred`
-        # The races in which a branch has got one of several signals since all branches last waited.
-        self._served_races: set[BranchGroup] = set()
+        # For each race, the fiber that has last got a signal since all branches waited.
+        self._last_receivers: dict[BranchGroup, Fiber] = {}
         self._signal_values = SignalValues(run.run, recorder, programs.values)
         self._new_steps: dict[str, DurableStep] = {}
         self._cancelled_steps: list[str] = []
@@ -427,13 +428,10 @@ class Requests:
         race = outermost_race(fiber)
         if race is None:
             return False
-        if race in self._served_races:
-            return True
         heads = [queue[0] for key, queue in self._unread.items() if not is_reserved(key)]
-        if min(heads).key != name:
+        if min(heads).key != name or may_win_first(self._last_receivers.get(race), fiber):
             return True
-        if len(heads) > 1:
-            self._served_races.add(race)
+        self._last_receivers[race] = fiber
         return False
 
     def deliver_deferred(self) -> bool:
@@ -441,7 +439,7 @@ class Requests:
 
         Call this only while all branches wait.
         """
-        self._served_races.clear()
+        self._last_receivers.clear()
         if not self._has_deferred:
             return False
         awaited = [queue[0] for name, queue in self._unread.items() if name in self._waiters]

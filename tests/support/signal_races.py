@@ -1,0 +1,51 @@
+"""Races of signals, for the tests of all interpreters."""
+
+from __future__ import annotations
+
+from typing import Any, Final, TypeAlias
+
+from effactor import Do, Program, free_now, free_wait_for_signal, gather, program, race
+from effactor.programs import at_least, first_success, never
+
+Job: TypeAlias = Program[Any, Any] | None
+
+
+def named(name: str) -> Program[str]:
+    """Wait for a signal, and return its name."""
+    return free_wait_for_signal(name).map(lambda _: name)
+
+
+@program
+def _in_block(name: str) -> Do[str]:
+    yield from free_now()
+    return (yield from named(name))
+
+
+def _nested(name: str) -> Program[str, Any]:
+    """Like `named`, but take several turns to reach the wait, and to end after it."""
+    return gather([race(never(), named(name).timeout(500))]).map("".join).timeout(500)
+
+
+RACES: Final[dict[str, Program[str, Any]]] = {
+    "plain": race(named("a"), named("b")),
+    "first is nested": race(_nested("a"), named("b")),
+    "second is nested": race(named("a"), _nested("b")),
+    "both are nested": race(_nested("a"), _nested("b")),
+    "do-blocks": race(_in_block("a"), _in_block("b")),
+    "timeouts of zero": race(named("a").timeout(0), named("b").timeout(0)),
+    "one name twice": race(named("a"), named("a"), named("b")),
+    "first_success": first_success(named("a"), named("b")),
+    "at_least": at_least(1, named("a"), named("b")).map(lambda quorum: quorum.succeeded[0]),
+}
+"""Each races the signals "a" and "b", and returns the name of the winner."""
+
+
+@program
+def jobs_until_stop(work: Job = None) -> Do[list[object], Any]:
+    """Return the values of the signals "job" that win against "stop". Do *work* after each."""
+    jobs: list[object] = []
+    while (job := (yield from race(named("stop"), free_wait_for_signal("job")))) != "stop":
+        jobs.append(job)
+        if work is not None:
+            yield from work
+    return jobs
