@@ -31,7 +31,7 @@ jobs:
       - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
         with:
           persist-credentials: false
-          fetch-depth: 0 # tests compare the code with the tags of earlier releases
+          fetch-depth: 0 # tests run the code of earlier commits
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - name: Install micromamba, which brings Temporal, actionlint and other versions of Python
         run: |

@@ -1,7 +1,7 @@
 """Runs that a release has begun continue under this code, and end as they did under that release.
 
 If this fails, a change would break running workflows of users: undo it, or read the old format too.
-Never write the file of a published release again.
+Never write a frozen file again.
 """
 
 from __future__ import annotations
@@ -13,17 +13,11 @@ from contextlib import closing
 from pathlib import Path
 
 import pytest
+from releases.layouts import migrate
 from releases.released_runs import JOURNALS, durable_of, load, second_life
-from releases.versions import RELEASE
 
 from effactor import ActorSystem
 from effactor.errors import RunStuck
-
-
-def test_this_release_has_a_journal() -> None:
-    assert (JOURNALS / f"{RELEASE}.sql").exists(), (
-        "run python tests/support/run_module.py releases.write_journal"
-    )
 
 
 async def stuck_runs(path: Path) -> dict[str, RunStuck]:
@@ -43,6 +37,7 @@ def test_the_runs_of_a_release_continue(
         returned = """kind = 'step' AND is_settled AND body LIKE '{"$ok"%'"""
         stored = set(db.execute(f"SELECT run, key FROM events WHERE {returned}"))  # noqa: S608
     assert asyncio.run(stuck_runs(path)) == {}
+    migrate(path)  # the simulation copies the file into a store that it has opened already
 
     expected = json.loads(journal.with_suffix(".json").read_text(encoding="utf-8"))
     for seed in range(3):

@@ -1,13 +1,12 @@
 """The previous release checks today's stores, and we rehearse the next release.
 
-For the rehearsal, "0.2" is built from today's code: with the mistakes that the check must notice,
-and without them. The correct one is also rolled out, rolled back and rolled out again.
+For the rehearsal, the next release is built from today's code: with the mistakes that the check
+must notice, and without them. The correct one is also rolled out, rolled back and rolled out again.
 """
 
 from __future__ import annotations
 
 import asyncio
-import os
 import re
 import shutil
 from collections.abc import AsyncGenerator
@@ -21,14 +20,12 @@ from durable import upgraded_shop
 from durable.upgraded_shop import durable_of, order
 from lives import waits
 from releases.cross_release import (
-    FITS,
     TOO_NEW,
     complaints_in,
-    previous_code,
-    python_path_of,
     verdicts_of,
 )
-from releases.versions import JOURNALS, MIGRATIONS, RELEASE, ROOT, Checkout, ScratchRepository
+from releases.frozen import JOURNALS, MIGRATIONS
+from releases.versions import PREVIOUS, ROOT, code_of, environment_for
 from run_module import command_for
 from waiting import eventually
 
@@ -109,7 +106,7 @@ NEW_FIELDS: Final = [
 
 
 def copy_code(folder: Path) -> Path:
-    for part in "effactor", "interpreters", "tests/support":
+    for part in "effactor", "interpreters", "tests/support", JOURNALS:
         shutil.copytree(ROOT / part, folder / part)
     shutil.copy(ROOT / "pyproject.toml", folder)
     return folder
@@ -157,58 +154,44 @@ def build_next_release(folder: Path) -> Path:
 # ---------------------------------------------------------------- the previous release checks
 
 
-def test_each_run_fits_the_previous_release_or_is_too_new_for_it(tmp_path: Path) -> None:
+def test_each_run_fits_the_previous_release_or_is_too_new_for_it(
+    tmp_path: Path, tmp_path_factory: pytest.TempPathFactory
+) -> None:
     """If this fails, see "Change a stored record" in CONTRIBUTING.md."""
-    previous = previous_code(Checkout(ROOT), tmp_path / "previous")
+    previous = code_of(PREVIOUS, tmp_path_factory.getbasetemp())
     verdicts = verdicts_of(previous, ROOT, tmp_path / "stores")
     assert complaints_in(verdicts) == {}
-    assert FITS in verdicts.values()
+    assert {"shop: branches", "service: parent"} <= verdicts.keys()
 
 
-@pytest.fixture(scope="module")
-def released(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """Today's code, tagged in a scratch repository, and installed from that tag."""
-    repository = ScratchRepository(copy_code(tmp_path_factory.mktemp("repository")))
-    shutil.copytree(ROOT / JOURNALS / RELEASE, repository.root / JOURNALS / RELEASE)
-    shutil.copy(ROOT / JOURNALS / f"{RELEASE}.sql", repository.root / JOURNALS)
-    repository.write(".gitignore", "__pycache__\n")
-    repository.publish(RELEASE)
-    repository.commit("99.0.0.dev0")
-    folder = tmp_path_factory.mktemp("released")
-    assert previous_code(repository.checkout, folder) == folder
-    return folder
-
-
-def test_the_previous_release_accepts_a_correct_change(released: Path, tmp_path: Path) -> None:
-    verdicts = verdicts_of(released, build_next_release(tmp_path), tmp_path / "stores")
+def test_the_previous_release_accepts_a_correct_change(tmp_path: Path) -> None:
+    verdicts = verdicts_of(ROOT, build_next_release(tmp_path), tmp_path / "stores")
     assert complaints_in(verdicts) == {}
     too_new = {run for run, verdict in verdicts.items() if verdict == TOO_NEW}
     assert too_new == {"service: patched", "service: old program", "service: new program"}
 
 
-def test_the_previous_release_notices_an_event_without_a_format(
-    released: Path, tmp_path: Path
-) -> None:
+def test_the_previous_release_notices_an_event_without_a_format(tmp_path: Path) -> None:
     apply(copy_code(tmp_path), NEW_EVENT)
-    complaints = complaints_in(verdicts_of(released, tmp_path, tmp_path / "stores"))
+    complaints = complaints_in(verdicts_of(ROOT, tmp_path, tmp_path / "stores"))
     assert complaints.keys() == {"service: patched", "service: old program", "service: new program"}
     assert all("damaged" in complaint for complaint in complaints.values())
 
 
-def test_the_previous_release_notices_a_renamed_column(released: Path, tmp_path: Path) -> None:
+def test_the_previous_release_notices_a_renamed_column(tmp_path: Path) -> None:
     rename_column(copy_code(tmp_path), "effactor_events", "is_settled", "is_complete")
     # `check` does not read this column.
     rename_column(tmp_path, "effactor_limits", "rests_until", "resting_until")
-    complaints = complaints_in(verdicts_of(released, tmp_path, tmp_path / "stores"))
+    complaints = complaints_in(verdicts_of(ROOT, tmp_path, tmp_path / "stores"))
     assert complaints["service"].startswith("check raises StoreFailed")
     assert complaints["limits.rests_until in columns"] == "is no longer stored"
 
 
-def test_the_previous_release_notices_a_renamed_field(released: Path, tmp_path: Path) -> None:
+def test_the_previous_release_notices_a_renamed_field(tmp_path: Path) -> None:
     rename_field_of_reactions(copy_code(tmp_path), "received", "taken")
     # A replay does not compare this field.
     rename_field_of_reactions(tmp_path, "attempts", "attempt_numbers")
-    complaints = complaints_in(verdicts_of(released, tmp_path, tmp_path / "stores"))
+    complaints = complaints_in(verdicts_of(ROOT, tmp_path, tmp_path / "stores"))
     assert "is stuck" in complaints["service: patched"]
     assert complaints["attempts in Reaction"] == "is no longer stored"
 
@@ -219,10 +202,10 @@ def test_the_previous_release_notices_a_renamed_field(released: Path, tmp_path: 
 @asynccontextmanager
 async def worker(url: str, release: Path | None = None) -> AsyncGenerator[None]:
     """Run a worker of today's code or of another *release*. It must log no warning."""
-    variables = {} if release is None else {"PYTHONPATH": python_path_of(release)}
+    variables = None if release is None else environment_for(release)
     command = *command_for(upgraded_shop.__name__), url
     process = await asyncio.create_subprocess_exec(
-        *command, stdin=PIPE, stdout=PIPE, stderr=PIPE, env=os.environ | variables
+        *command, stdin=PIPE, stdout=PIPE, stderr=PIPE, env=variables
     )
     assert process.stdin is not None
     assert process.stdout is not None

@@ -1,6 +1,6 @@
 """Each feature of each release continues under this code, and no stored name has changed.
 
-If a test of a published release fails, undo the change, or read the old form too. If you have added
+If a test of frozen samples fails, undo the change, or read the old form too. If you have added
 a kind of record, use it in `released_features.py`, and run `write_journal.py`.
 """
 
@@ -9,12 +9,16 @@ from __future__ import annotations
 import asyncio
 import json
 import sqlite3
+import subprocess
+import sys
 from contextlib import closing
 from pathlib import Path
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 from unittest.mock import Mock
 
 import pytest
+from releases.frozen import NEWEST
+from releases.layouts import UNUSED_COLUMN, postgres_layout, sqlite_layout
 from releases.released_features import (
     LAST,
     Account,
@@ -34,7 +38,7 @@ from releases.stored_names import (
     found_in_sqlite,
     found_on_temporal,
 )
-from releases.versions import RELEASE
+from releases.versions import FORMAT_6, OLDEST, code_of, environment_for
 from temporal_servers import replay_histories
 
 from effactor import ActorSystem, SendOptions, free_ask, virtual
@@ -43,7 +47,11 @@ from effactor_interpreters.durable.interpreter import observe
 from effactor_interpreters.durable.machine.state_machine import Machine
 from effactor_interpreters.durable.step_codec import StepCodec
 
-THIS_RELEASE: Final = JOURNALS / RELEASE
+if TYPE_CHECKING:
+    from postgres_node import PostgresNode
+    from temporal_node import TemporalNode
+
+THIS_RELEASE: Final = JOURNALS / NEWEST
 NOT_IN_JOURNALS: Final[dict[str, set[str]]] = {
     "kinds of needs": {"address"},  # it needs Redis
     "Need": {"failures"},  # only a channel has it, until its next success
@@ -74,16 +82,52 @@ def test_a_service_continues_on_sqlite(release: Path, tmp_path: Path) -> None:
     path = tmp_path / "service.db"
     load(text_of(release / "sqlite.sql"), path)
     assert asyncio.run(finish(Stores(str(path), str(path)))) == json_of(release / "sqlite.json")
+    assert sqlite_layout(path) == sqlite_layout(tmp_path / "new.db")
 
 
 @each_release
-def test_a_service_continues_on_postgres(release: Path, postgres_url: str) -> None:
+def test_a_service_continues_on_postgres(
+    release: Path, postgres_server: PostgresNode, postgres_url: str
+) -> None:
     import psycopg  # `make test` collects this file without the driver
 
     with psycopg.connect(postgres_url) as connection:
         connection.execute((release / "postgres.sql").read_bytes())
     ends = asyncio.run(finish(Stores(postgres_url, postgres_url)))
     assert ends == json_of(release / "postgres.json")
+    new_layout = postgres_layout(postgres_server, postgres_server.new_database())
+    assert postgres_layout(postgres_server, postgres_url) == new_layout
+
+
+BEGIN: Final = """
+import asyncio, logging, sys
+from releases.released_features import Stores, begin
+
+logging.disable()
+asyncio.run(begin(Stores(*sys.argv[1:])))
+"""
+
+
+@pytest.mark.parametrize(("commit", "samples"), [(OLDEST, OLDEST), (FORMAT_6, "0.1.0")])
+def test_a_service_continues_on_temporal(
+    commit: str,
+    samples: str,
+    temporal_server: TemporalNode,
+    tmp_path: Path,
+    tmp_path_factory: pytest.TempPathFactory,
+) -> None:
+    """No server can import a history, so the code that wrote the samples begins the runs again."""
+    path = tmp_path / "data.db"
+    stores = Stores(temporal_server.url_in_new_namespace(), str(path))
+    variables = environment_for(code_of(commit, tmp_path_factory.getbasetemp()))
+    subprocess.run([sys.executable, "-c", BEGIN, *stores], env=variables, cwd=tmp_path, check=True)
+    ends = asyncio.run(finish(stores))
+    on_sqlite = json_of(JOURNALS / samples / "sqlite.json")
+    only_on_sql = {"edited", "rounds", "not begun", "terminated", "progress"}
+    # The id of that child has a random part.
+    names = [name for name in on_sqlite.keys() - only_on_sql if not name.startswith("parent/")]
+    assert {name: ends.get(name) for name in names} == {name: on_sqlite[name] for name in names}
+    assert sqlite_layout(path) == sqlite_layout(tmp_path / "new.db")
 
 
 @pytest.mark.thorough
@@ -127,13 +171,13 @@ def test_no_stored_name_has_changed(release: Path) -> None:
     for record, fields in stored["records"].items():
         assert declared_records()[record][: len(fields)] == fields, f"add to the end of {record}"
     for group, words in stored["words"].items():
-        assert set(words) - set(declared_words()[group]) == set(), group
+        assert set(words) - set(declared_words()[group]) <= {UNUSED_COLUMN}, group
 
 
 def test_this_release_has_saved_its_names() -> None:
     names = {"records": declared_records(), "words": declared_words()}
     assert json_of(THIS_RELEASE / "names.json") == names, (
-        "run python tests/support/run_module.py releases.write_journal"
+        "run python tests/support/run_module.py releases.write_journal NAME"
     )
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import re
 import subprocess
 import sys
@@ -9,7 +10,7 @@ from pathlib import Path
 from typing import Final
 
 import pytest
-from releases.versions import ROOT, ScratchRepository
+from releases.versions import ROOT, git
 
 pytestmark = pytest.mark.process
 
@@ -30,14 +31,29 @@ READY: Final = {
 }
 
 
-class Repository(ScratchRepository):
+class Repository:
     """A repository of its own, whose commit can be released."""
 
     def __init__(self, root: Path) -> None:
-        super().__init__(root)
+        self.root = root
+        self.git("init", "--quiet", "--initial-branch=main")
         for path, text in READY.items():
             self.write(path, text)
         self.commit()
+
+    def git(self, *arguments: str) -> None:
+        settings = ["user.name=Ada", "user.email=ada@example.com", f"core.hooksPath={os.devnull}"]
+        settings += ["commit.gpgSign=false", "tag.gpgSign=false", "gc.auto=0"]
+        git(self.root, *(part for each in settings for part in ("-c", each)), *arguments)
+
+    def write(self, path: str, text: str) -> None:
+        file = self.root / path
+        file.parent.mkdir(parents=True, exist_ok=True)
+        file.write_text(text, encoding="utf-8")
+
+    def commit(self) -> None:
+        self.git("add", "--all")
+        self.git("commit", "--quiet", "--allow-empty", "--message=A change")
 
     def replace(self, path: str, old: str, new: str) -> None:
         text = (self.root / path).read_text(encoding="utf-8")

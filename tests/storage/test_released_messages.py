@@ -10,6 +10,7 @@ from typing import Any
 from unittest.mock import AsyncMock, Mock
 
 import pytest
+from releases.frozen import NEWEST
 from releases.released_messages import (
     CODEC,
     DEAD_LETTER,
@@ -24,7 +25,7 @@ from releases.released_messages import (
 )
 from releases.released_runs import JOURNALS, Charge, DeclinedError, Item
 from releases.released_stores import RELEASES
-from releases.versions import RELEASE
+from releases.versions import OLDEST
 
 from effactor import SendOptions
 from effactor.errors import BadToken, RunTooNew
@@ -35,6 +36,7 @@ from effactor_interpreters.redis import encoding
 from effactor_interpreters.redis.server import Entry
 from effactor_interpreters.simulation.choices.token import decode
 
+WITH_METHODS = [path for path in RELEASES if path.name != OLDEST]
 also_with_new_fields = pytest.mark.parametrize("has_new_fields", [False, True])
 
 
@@ -44,7 +46,7 @@ def stored(request: pytest.FixtureRequest) -> Any:
 
 
 def test_this_release_still_writes_its_samples() -> None:
-    saved = json.loads((JOURNALS / RELEASE / "messages.json").read_bytes())
+    saved = json.loads((JOURNALS / NEWEST / "messages.json").read_bytes())
     assert samples() == saved
     assert decode(saved["token"], "shop") == RECORDING
 
@@ -91,6 +93,7 @@ def test_the_entries_of_redis_are_read(stored: Any, *, has_new_fields: bool) -> 
     assert error.code == 3
 
 
+@pytest.mark.parametrize("stored", WITH_METHODS, ids=lambda path: path.name, indirect=True)
 def test_the_message_of_a_method_is_read_from_redis(stored: Any) -> None:
     fields = {name.encode(): text.encode() for name, text in stored["redis"]["method"].items()}
     assert encoding.read_message(Entry(b"1-0", fields), METHOD_CODEC).message == PAYMENT

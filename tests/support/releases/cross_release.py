@@ -13,7 +13,6 @@ from __future__ import annotations
 import asyncio
 import json
 import logging
-import os
 import sqlite3
 import subprocess
 import sys
@@ -23,10 +22,11 @@ from typing import TYPE_CHECKING, Final
 
 from lives import events_of
 from releases import released_features, released_runs
+from releases.frozen import NEWEST
 from releases.released_features import Stores
 from releases.released_runs import JOURNALS, dump, first_life, load
 from releases.stored_names import found_in_sqlite
-from releases.versions import RELEASE, ROOT, Checkout
+from releases.versions import ROOT, environment_for
 
 import effactor
 import effactor_interpreters
@@ -42,15 +42,6 @@ FITS: Final = "fits"
 TOO_NEW: Final = "too new"
 
 
-def previous_code(checkout: Checkout, folder: Path) -> Path:
-    """Install the previous release in *folder*. The first release has only itself to check it."""
-    previous = checkout.previous_release()
-    if previous is None:
-        return checkout.root
-    checkout.install(previous, folder)
-    return folder
-
-
 def verdicts_of(reader: Path, writer: Path, folder: Path) -> dict[str, str]:
     """Let the code in *reader* check the stores that the code in *writer* writes to *folder*."""
     folder.mkdir()
@@ -63,14 +54,9 @@ def complaints_in(verdicts: dict[str, str]) -> dict[str, str]:
     return {name: verdict for name, verdict in verdicts.items() if verdict not in {FITS, TOO_NEW}}
 
 
-def python_path_of(code: Path) -> str:
-    return os.pathsep.join([str(code), str(code / "interpreters")])
-
-
 def _run_script(code: Path, verb: str, folder: Path) -> bytes:
-    variables = os.environ | {"PYTHONPATH": python_path_of(code)}
     command = [sys.executable, code / "tests/support/run_module.py", __name__, verb, folder]
-    return subprocess.check_output(command, env=variables)
+    return subprocess.check_output(command, env=environment_for(code))
 
 
 # ------------------------------------------------------------ in the process of a release
@@ -125,7 +111,7 @@ def _missing_names(folder: Path) -> dict[str, str]:
     `check` does not read every column, and it takes the default for a field that was renamed.
     """
     missing: dict[str, str] = {}
-    for store, journal in ("shop", f"{RELEASE}.sql"), ("service", f"{RELEASE}/sqlite.sql"):
+    for store, journal in ("shop", f"{NEWEST}.sql"), ("service", f"{NEWEST}/sqlite.sql"):
         own = found_in_sqlite((JOURNALS / journal).read_text(encoding="utf-8"))
         with closing(sqlite3.connect(folder / f"{store}.db")) as db:
             try:

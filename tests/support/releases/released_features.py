@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import dataclasses
 import ipaddress
+import time
 from collections import defaultdict
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, field
@@ -24,6 +25,7 @@ from returns.io import IO, IOFailure, IOSuccess
 from sqlalchemy import NullPool, create_engine
 from sqlalchemy.orm import Session, sessionmaker
 from typing_extensions import override
+from waiting import eventually
 
 from effactor import (
     Actor,
@@ -73,6 +75,7 @@ from effactor_interpreters.runtime.outbox import channel_delivery
 from effactor_interpreters.runtime.outbox.receivers import Receivers
 from effactor_interpreters.runtime.persistence.stores import stores_of
 from effactor_interpreters.runtime.system.actor_system import system_of
+from effactor_interpreters.storage import outbox
 from effactor_interpreters.storage.transactions import execute
 from effactor_interpreters.storage.values.omitted import OmittedError
 
@@ -252,6 +255,11 @@ def report() -> None:
     step_progress("of a step")
 
 
+def fill(items: list[int]) -> int:
+    items.append(1)
+    return len(items)
+
+
 def attempt_number() -> int:
     return step_attempt()
 
@@ -385,9 +393,16 @@ def tallying(last: Message[str]) -> Do[Any, Any]:
     return first, (yield from free_ask(virtual(Tally, "cleo"), last))
 
 
+@program
+def filling() -> Do[Any, Any]:
+    """On SQL, it is stuck because its step has changed an argument."""
+    return (yield from free_call(fill, []))
+
+
 PROGRAMS: Final[list[Any]] = [
     *(noted, waiting, declining, parent, yearly, cleaning, failing_cleanup, writing, patched),
     *(limited, retrying, impatient, resumed, edited, other_steps, in_rounds, tallying),
+    filling,
 ]
 
 
@@ -470,7 +485,7 @@ async def _first_deployment(stores: Stores) -> None:
             await durable.start(patched(is_first=True), id="patched")
             await durable.signal("patched", "item", "no item", key="first")
             await durable.signal("patched", "item", {"name": "tea"})
-            await durable.signal("patched", "never read")
+            await durable.signal("patched", "never read", key="second")
             await durable.signal("patched", "begin")
             await _until(durable, "cleaning", "never")
             await durable.cancel("cleaning")
@@ -499,6 +514,8 @@ async def _first_deployment(stores: Stores) -> None:
                 return
             await durable.start(edited(), id="edited")
             await _until(durable, "edited", "'go'")
+            await durable.start(filling(), id="filling")
+            await _until(durable, "filling", "stuck")
         await _give_to_dead_worker(stores, "writing")
 
 
@@ -548,6 +565,16 @@ async def _add(amount: int, message_id: str) -> int:
     return await Deployed.system.run_free(ask)
 
 
+async def _empty_the_outbox(stores: Stores) -> None:
+    """Retry the entry that was set aside, and wait until all that we can deliver is gone."""
+    database = stores_of(system_of(Deployed.system)).at("test", stores.data).database
+    assert await database.write(partial(outbox.retry, [], time.time())) == 1
+    await _until_effects("poison")
+    # The sender "later" stands for a later release.
+    left = "SELECT receiver FROM effactor_outbox WHERE sender <> 'later'"
+    await eventually(partial(database.read, partial(execute, left)), [])
+
+
 async def begin(stores: Stores) -> None:
     """Leave runs unfinished, and the outbox full."""
     await _first_deployment(stores)
@@ -560,7 +587,7 @@ async def begin(stores: Stores) -> None:
 
 
 async def finish(stores: Stores) -> dict[str, object]:
-    """Let all runs end. Return their results, and all else that has happened."""
+    """Let all runs end, and empty the outbox. Return all that has happened."""
     ends: dict[str, object] = {}
     async with _deployed(LAST, stores) as durable:
         runs = await durable.runs()
@@ -571,6 +598,8 @@ async def finish(stores: Stores) -> dict[str, object]:
                 await durable.signal(status.id, "go", "gone")
         async with durable:
             await durable.resume("resumed")
+            if "filling" in {status.id for status in runs}:  # since format 7
+                await durable.resume("filling")
             if not stores.is_temporal:
                 await _until(durable, "edited", "succeeded")
             for status in runs:
@@ -580,9 +609,12 @@ async def finish(stores: Stores) -> dict[str, object]:
                     ends[status.id] = type(error).__name__
             await _until_effects("for a virtual actor", "for a spawned actor", "for a topic")
             await _until_effects("from a timer", "from a tick")
-            await _until_effects("a method from a timer", "a method from the outbox")
+            if "tallying" in ends:  # the oldest samples have no methods
+                await _until_effects("a method from a timer", "a method from the outbox")
             await _until(durable, "from the outbox", "succeeded")
             ends["totals"] = [await _add(1, "second"), await _add(5, "first")]
             if not stores.is_temporal:
                 ends["progress"] = [entry.value async for entry in durable.read_progress("patched")]
-    return ends | {"effects": sorted(Deployed.effects)}
+            ends["effects"] = sorted(Deployed.effects)
+            await _empty_the_outbox(stores)
+    return ends

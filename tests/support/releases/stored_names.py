@@ -38,7 +38,7 @@ _PACKAGE: Final = Path(effactor_interpreters.__file__).parent
 _OTHER_RECORDS: Final = {
     *("JournalEvent", "JournalEntry", "Reaction", "Unwinding", "HeldException", "Need"),
     *("StoredDifference", "RunWait", "TimeoutRank", "Omission"),
-    *("_StoredTell", "_StoredTimer", "_StoredPublish", "_StoredStart"),
+    *("_StoredTell", "_StoredTimer", "_StoredPublish", "_StoredStart", "UnencodedPublish"),
 }
 """The stored records that a call of `record_from` may not name."""
 
@@ -78,6 +78,7 @@ _LISTS: Final = {
     "_StoredTell": "SELECT body FROM outbox WHERE receiver LIKE '/%'",
     "_StoredTimer": "SELECT body FROM outbox WHERE receiver LIKE 'timer %'",
     "_StoredPublish": "SELECT body FROM outbox WHERE receiver LIKE 'topic %'",
+    "UnencodedPublish": "SELECT body FROM outbox WHERE receiver LIKE 'topic %'",
     "_StoredStart": "SELECT body FROM outbox WHERE receiver LIKE 'program %'",
 }
 """Where the records are that are stored as lists."""
