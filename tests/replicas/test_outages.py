@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import logging
 from collections import Counter
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
@@ -27,7 +28,7 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
 MOST_TRANSACTIONS_PER_SECOND: Final = 30
-"""The figure in docs/reference/actor-guarantees.md."""
+"""The bound in docs/reference/actor-guarantees.md."""
 
 
 class Network:
@@ -124,7 +125,11 @@ async def transactions_per_second(system: ActorSystem, seconds: float) -> float:
         pytest.param(10_000, 120, marks=pytest.mark.campaign),
     ],
 )
-def test_the_load_of_an_outage_is_bounded_and_ends_promptly(senders: int, seconds: int) -> None:
+def test_the_load_of_an_outage_is_bounded_and_ends_promptly(
+    senders: int, seconds: int, caplog: pytest.LogCaptureFixture
+) -> None:
+    caplog.set_level(logging.CRITICAL, "effactor")  # pytest would keep each traceback
+
     async def scenario() -> None:
         network = new_network()
         async with replicas(1) as [system]:

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import asyncio
 from typing import Any
+from unittest import mock
 
 import pytest
 from lease_rows import query, store_of
 from lives import DAY, simulated
 from replicas.copies import (
     ADA,
+    BOB,
     Diary,
     SlowHandler,
     cancel,
@@ -26,6 +28,7 @@ from waiting import until
 from effactor import ActorSystem, MemoryMailbox
 from effactor.actors import Middleware
 from effactor.interpreters import Simulation, explore, simulate
+from effactor_interpreters.runtime.outbox.relay import OutboxRelay
 from effactor_interpreters.runtime.system.actor_system import system_of
 
 
@@ -114,6 +117,24 @@ async def test_a_message_cannot_cancel_a_timer_that_has_waited_behind_another() 
         await system.tell(ADA, cancel("b"))
         await slow.end()
         assert await system.ask(ADA, read) == ["slow", "a", "b"]
+
+
+@pytest.mark.parametrize(("days_ago", "lines"), [(10, ["paid", "end"]), (8, ["end", "paid"])])
+@simulated
+async def test_a_stored_tell_waits_only_for_the_timers_that_were_due_when_it_was_stored(
+    days_ago: int, lines: list[str]
+) -> None:
+    async with replicas(1) as [system]:
+        await system.ask(ADA, once(DAY, "end"))
+        await leave_timers_to_a_dead_process(system)
+        with mock.patch.object(OutboxRelay, "_begin_or_queue"):
+            await system.ask(BOB, lambda _: ADA.tell("paid"))
+        age = "UPDATE effactor_outbox SET at = at - $1 WHERE sender = 'diary/bob'"
+        await query(system, age, days_ago * DAY)
+        await query(system, "UPDATE effactor_channels SET expires = 0 WHERE sender = 'diary/bob'")
+        store_of(system).database.hints.wake_all()
+        await until_delivered(system)
+        assert await system.ask(ADA, read) == lines
 
 
 @simulated

@@ -8,7 +8,7 @@ timer, so the outbox later gets the stored reply, and only removes the timer or 
 Invariants:
 
 * A message waits only for the timers that were due when it was sent. So slow ticks cannot keep it
-  waiting for ever.
+  waiting for ever. A message from the outbox was sent when it was stored.
 * We copy each timer once. If it fails, the messages proceed, and the outbox retries it.
 * A message with no due timer in its actor costs no further statement.
 
@@ -57,8 +57,11 @@ class OverdueTimers:
 
     def _cutoff(self, envelope: MessageEnvelope) -> float:
         """Return the time, on the database's clock, before which a timer precedes the message."""
-        waited = self._cell.system.time() - envelope.sent
-        return self._deliverer.now() - waited - _SAME_MOMENT
+        sent_at = self._deliverer.stored_at(self._cell, envelope.id) if envelope.key else None
+        if sent_at is None:
+            waited = self._cell.system.time() - envelope.sent
+            sent_at = self._deliverer.now() - waited
+        return sent_at - _SAME_MOMENT
 
     def precede(self, envelope: MessageEnvelope) -> bool:
         """Return whether a timer that we have loaded must come before the message."""
