@@ -130,7 +130,7 @@ def noting(text: str) -> Do[None]:
 def starting() -> Do[list[str]]:
     ids = [
         (yield from free_start(noting("first"), id="once")),
-        (yield from free_start(noting("second"), id="once")),
+        (yield from free_start(noting("first"), id="once")),
         (yield from free_start(noting("third"))),
         (yield from free_start(noting("fourth"))),
     ]

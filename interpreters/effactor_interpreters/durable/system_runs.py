@@ -16,6 +16,7 @@ from effactor_interpreters.durable.records.programs import ProgramCall, Programs
 from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.runtime.outbox.relays import outbox_of
 from effactor_interpreters.runtime.persistence.stores import StoresOfDurable, stores_of
+from effactor_interpreters.runtime.state.chosen_ids import used_id_error
 from effactor_interpreters.runtime.state.parts import Part, Reading
 from effactor_interpreters.runtime.state.system import System
 from effactor_interpreters.storage.records import record_from
@@ -49,7 +50,7 @@ class OpenDurable:
         call = record_from(ProgramCall, encoded)
         started = await self.engine.start(run, call)
         if is_id_chosen and call.differs_from(started.digest):
-            raise other_call_error(run)
+            raise used_id_error(str(other_call_error(run)))
 
     async def suspend(self, seconds: float) -> None:
         """Stop starting steps, and wait up to *seconds* for the running steps to finish."""

@@ -236,6 +236,21 @@ def test_each_signal_begins_a_round(client: Client) -> None:
     assert durable.status("top-up-1").rounds == 2
 
 
+@eagerly
+def test_a_used_key_and_a_waiting_call_are_refused_before_the_commit() -> None:
+    durable.signal("r", "stored", key="old", start=echo([0]))
+    with transaction.atomic():
+        durable.signal("r", "pending", key="new", start=echo([1]))
+        for key in "old", "new":
+            with pytest.raises(ValueError, match="a signal of another name"):
+                durable.signal("r", "other", key=key)
+        with pytest.raises(ValueError, match="waits for its round"):
+            durable.signal("r", "other", start=echo([2]))
+    with transaction.atomic(), pytest.raises(ValueError, match="waits for its round"):
+        durable.signal("r", "other", start=echo([2]))
+    durable.terminate("r")
+
+
 # ---------------------------------------------------------------- steps
 
 

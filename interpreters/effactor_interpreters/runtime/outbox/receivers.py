@@ -36,7 +36,7 @@ from effactor_interpreters.runtime.actors.virtual_actors import activations_of
 from effactor_interpreters.runtime.outbox.unencoded_broadcasts import Declarations, UnencodedPublish
 from effactor_interpreters.runtime.persistence.encoding import encoding_of
 from effactor_interpreters.runtime.persistence.persistent_classes import is_stable
-from effactor_interpreters.runtime.state.chosen_ids import OwnId, is_chosen
+from effactor_interpreters.runtime.state.chosen_ids import OwnId, is_chosen, is_used_id_error
 from effactor_interpreters.runtime.state.dead_letters import LATE
 from effactor_interpreters.runtime.state.envelope import MessageEnvelope
 from effactor_interpreters.runtime.topics.subscriptions import StoredPublisher
@@ -517,6 +517,8 @@ class Receivers:
         except (AskFailed, StoreFailed):
             raise
         except Exception as error:
+            if is_used_id_error(error):
+                raise
             if is_declared(message, error):
                 raise RefusedEntry(error) from error
             system.world.report_failure(cell, message, error)  # log it like any failed tell

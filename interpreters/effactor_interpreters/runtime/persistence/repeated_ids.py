@@ -7,12 +7,13 @@ would confuse with another: one that holds an `@actormethod`, or is the method o
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, cast
 
 from effactor._internal.fields import fields
 from effactor._internal.quoting import class_of, quoted
 from effactor.actors._methods import is_method_message, message_classes, name_of_message
 from effactor_interpreters.runtime.handling.message_keys import class_in_keys
+from effactor_interpreters.runtime.state.chosen_ids import used_id_error
 from effactor_interpreters.storage.values import is_same_digest
 from effactor_interpreters.storage.values.values import undecodable
 
@@ -28,7 +29,7 @@ def fingerprint_of(envelope: MessageEnvelope, values: Values) -> str:
     name = values.name(cls)
     with_owners = True
     if is_method_message(cls):
-        actor_class = class_in_keys(type(envelope.cell.actor))
+        actor_class = cast("type[object]", class_in_keys(type(envelope.cell.actor)))
         own_methods = message_classes(actor_class, cls.__name__)
         if cls in own_methods:
             # The receiver tells whose method it is, even after that has moved to a base class.
@@ -64,7 +65,7 @@ def why_no_repetition(
             return None
         if values.why_import_is_needed(envelope.message):
             return None  # its digest depends on the modules that this process has imported
-    return ValueError(
+    return used_id_error(
         f"{path} got {repeated_class} with the id {quoted(envelope.id)} of a different "
         f"{first_class}; give each message its own id, or declare a field that may differ with "
         f"field(compare=False){values.hint_about_codec()}"

@@ -13,6 +13,9 @@ from effactor.programs._step_keys import SeededId, SubtaskId, current_call, curr
 
 OWN_ID_HEADER: Final = "effactor-own-id"
 """The header that marks an id as effactor's own on its way to another process."""
+# `used_id_error` sets this attribute, and the outbox reads it through `is_used_id_error`. We use no
+# subclass, because messages would show its private name.
+_USED_ID_MARK: Final = "__effactor_used_id__"
 
 
 @final
@@ -20,6 +23,17 @@ class OwnId(str):
     """The id of a message or a run that effactor has made, where a user could have passed one."""
 
     __slots__ = ()
+
+
+def used_id_error(text: str) -> ValueError:
+    """Return the error for an id that belongs to other content. No further attempt can help."""
+    error = ValueError(text)
+    vars(error)[_USED_ID_MARK] = True
+    return error
+
+
+def is_used_id_error(error: BaseException) -> bool:
+    return _USED_ID_MARK in vars(error)
 
 
 def is_chosen(message_id: str, receiver: str) -> bool:
