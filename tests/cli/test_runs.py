@@ -19,6 +19,7 @@ from waiting import block_until
 from effactor import ActorSystem, Do, Program, free_run_child, free_wait_for_signal, program
 from effactor.durable import Durable, DurableClient
 from effactor_interpreters.storage import sqlite
+from effactor_interpreters.storage.values import Values
 
 if TYPE_CHECKING:
     from postgres_node import PostgresNode
@@ -322,7 +323,7 @@ def operate_a_survey(shell: Shell, database: str) -> None:
     ]
     reason = "it does not fit int: Expected `int`, got `str`"
     assert lines(shell, f"show {database} survey")[2:] == [
-        f"2 TIME signal 'score', set aside: {reason} -> 'five'",
+        f"2 TIME signal 'score', set aside: {reason} -> <6 characters>",
         f"waits for signal 'score' (1 set aside; the last because {reason})",
         "unread signals: 'scroe'",
         "progress: {'asked': 3}",
@@ -440,7 +441,7 @@ def test_show_prints_steps_waits_and_the_inbox_without_the_code(shop: Shell) -> 
         "0 TIME order(7)",
         "2 TIME call abs(-1) -> 1",
         "waits for signal 'approved'",
-        "in the inbox since TIME: signal 'note' -> 'hello'",
+        "in the inbox since TIME: signal 'note' -> <7 characters>",
         "unread signals: 'note'",
         "running: no worker for order is alive; start one",
     ]
@@ -449,7 +450,7 @@ def test_show_prints_steps_waits_and_the_inbox_without_the_code(shop: Shell) -> 
     run = data(shop, "show shop.db waiting")
     assert [event["kind"] for event in run["events"]] == ["start", "step", "step"]
     assert run["state"] == "running"
-    assert run["inbox"][0]["value"] == "'hello'"
+    assert run["inbox"][0]["value"] == "<7 characters>"
     assert json.loads(lines(shop, "show shop.db waiting --format json")[0]) == run
     assert "purchases" not in sys.modules
 
@@ -483,8 +484,12 @@ def test_the_value_of_a_signal_is_json_or_a_word(shop: Shell) -> None:
     for given, value in [([], None), (["true"], True), (["yes"], "yes"), (["--", "-5"], -5)]:
         assert data(shop, "signal shop.db waiting x", *given)["value"] == value
     lines(shop, "signal shop.db waiting x", '{"$tuple": [1]}')
-    values = [item["value"] for item in data(shop, "show shop.db waiting")["inbox"]]
-    assert values == ["None", "True", "'yes'", "-5", "{'$tuple': [1]}"]
+    with closing(sqlite3.connect("shop.db")) as database:
+        bodies = database.execute(
+            "SELECT body FROM inbox WHERE run = 'waiting' AND n > 0 ORDER BY n"
+        )
+        values = [Values().loads(body) for [body] in bodies]
+    assert values == [None, True, "yes", -5, {"$tuple": [1]}]
 
 
 @pytest.mark.process

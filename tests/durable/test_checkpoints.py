@@ -9,6 +9,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, cast
 
 import pytest
+from durable.every_engine import on_engines
 from format_6 import starting_in_format_6
 from lives import DAY, Book, BusyError, Engine, Note, as_main, life, process, simulated, ticking
 from postgres_node import with_search_path
@@ -891,17 +892,14 @@ def _ignore(*_details: object) -> None:
     pass
 
 
-@pytest.mark.process
-async def test_temporal_without_a_store_is_stuck_until_a_worker_has_one(
-    request: pytest.FixtureRequest, tmp_path: Path
-) -> None:
-    url = request.getfixturevalue("temporal_server").new_url()
+@on_engines("temporal")
+async def test_temporal_without_a_store_is_stuck_until_a_worker_has_one(engine: Engine) -> None:
     OUTSIDE.body = pay_one
-    async with ActorSystem() as system, Durable(system, url, [main]) as durable:
+    async with process(main, path=engine.where) as durable:
         with pytest.raises(RunStuck, match=r"needs a database on Temporal; .*store="):
-            await ticking(durable.run(main(), id="needs a store"))
+            await durable.run(main(), id=engine.id)
     assert not OUTSIDE.paid
-    async with ActorSystem() as system, Durable(system, url, [main], store=tmp_path / "s.db"):
+    async with engine.process(main):
         await until(lambda: OUTSIDE.paid)
 
 

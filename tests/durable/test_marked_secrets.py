@@ -351,7 +351,7 @@ def test_a_run_that_no_longer_fits_shows_no_secret(
 
 
 @pytest.mark.parametrize("is_plain", [True, False])
-def test_only_a_signal_that_is_sent_as_plain_json_is_displayed_as_it_was_sent(
+def test_a_signal_shows_no_hidden_field_even_if_it_is_sent_as_plain_json(
     *, is_plain: bool, tmp_path: Path
 ) -> None:
     @program
@@ -372,8 +372,8 @@ def test_only_a_signal_that_is_sent_as_plain_json_is_displayed_as_it_was_sent(
 
     with watching() as shown:
         asyncio.run(pay())
-    assert shown.has("page run", MARK) == is_plain
-    assert bool(shown.leaks()) == is_plain
+    assert shown.has("page run", "ada")
+    assert not shown.leaks()
 
 
 @dataclass

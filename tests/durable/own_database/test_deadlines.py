@@ -105,7 +105,7 @@ def test_the_first_to_update_the_row_wins_and_a_late_signal_is_shown_as_unread(
             assert ("signal settled -> unread" in str(await durable.history("p"))) == is_unread
             events = (await sql_engine_of("test", durable).events("p")).events
             texts = [line.text for line in lines_of_events(events, ["settled"])]
-            assert ("signal 'settled', unread -> None" in texts) == is_unread
+            assert ("signal 'settled', unread -> <4 characters>" in texts) == is_unread
 
     error = simulate(scenario, jitter=0, servers=[payouts.bank.url], reset=payouts.reset).error
     if error is not None:
