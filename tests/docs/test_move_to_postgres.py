@@ -114,10 +114,10 @@ def note(store: str | Path, text: str, service: str | None = None) -> int:
 
 
 def test_each_row_arrives_but_that_of_the_dead_worker(shop: Path, postgres_url: str) -> None:
-    assert move(shop, postgres_url) == ""
-    before = rows_of_file(shop / "shop.db.moved")
+    before = rows_of_file(shop / "shop.db")
     # Files of commit d51329ad0 have this column, which the tables on the server lack.
     on_file(shop / "shop.db", "ALTER TABLE rounds ADD COLUMN items_at_end bigint DEFAULT 0")
+    assert move(shop, postgres_url) == ""
     assert {name for name in TABLES if not before[name]} <= {"marks", "requests", "terminations"}
     assert rows_of_server(postgres_url) == before | {"replicas": set()}
 

@@ -399,10 +399,19 @@ def filling() -> Do[Any, Any]:
     return (yield from free_call(fill, []))
 
 
+@program
+def sorting(*, is_first: bool) -> Do[Any, Any]:
+    """Its `Again` carries over the key of a signal that was set aside."""
+    if is_first:
+        yield from free_wait_for_signal("item", Item)
+        return Again(sorting(is_first=False))
+    return (yield from free_wait_for_signal("go"))
+
+
 PROGRAMS: Final[list[Any]] = [
     *(noted, waiting, declining, parent, yearly, cleaning, failing_cleanup, writing, patched),
     *(limited, retrying, impatient, resumed, edited, other_steps, in_rounds, tallying),
-    filling,
+    *(filling, sorting),
 ]
 
 
@@ -482,6 +491,9 @@ async def _first_deployment(stores: Stores) -> None:
                 await durable.start(each(), id=each.__name__)
             await durable.start(tallying(Tally.note("a method as an argument")), id="tallying")
             await durable.run(other_steps(), id="other steps")
+            await durable.start(sorting(is_first=True), id="sorting")
+            await durable.signal("sorting", "item", "no item", key="first")
+            await durable.signal("sorting", "item", {"name": "tea"})
             await durable.start(patched(is_first=True), id="patched")
             await durable.signal("patched", "item", "no item", key="first")
             await durable.signal("patched", "item", {"name": "tea"})
@@ -502,6 +514,7 @@ async def _first_deployment(stores: Stores) -> None:
                 "patched",
                 "retrying",
                 "limited",
+                "sorting",
                 "tallying",
                 "yearly",
             ):
