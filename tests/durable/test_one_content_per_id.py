@@ -154,8 +154,8 @@ async def test_only_an_unread_signal_with_start_makes_its_call_wait(engine: Engi
         await durable.signal("r", "upload", start=job("b"))
         await durable.signal("r", "upload", start=job("b"))
         await durable.terminate("r")
-        with pytest.raises(ValueError, match=WAITING_CALL):
-            await durable.signal("r", "upload", start=job("c"))
+        await durable.signal("r", "upload", start=job("c"))
+        await durable.signal("r", "upload", start=job("d"))
 
 
 @dataclass

@@ -1,4 +1,4 @@
-"""What a signal remembers of the call that has sent it: its key, and whether it had `start=`.
+"""What a signal remembers of the call that has sent it: its key, and a `start=` that must wait.
 
 Like its seed, each mark is one more entry in the signal's link, so it moves with the signal between
 the inbox and the journal. A signal that a process of format 6 has stored has no marks.
@@ -40,9 +40,10 @@ def signals_set_aside(event: JournalEvent) -> list[int]:
     return [int(number) for number in Reaction.loads(event.reaction).set_aside]
 
 
-def with_start(link: str) -> str:
-    return to_json(headers_in(link) | {START_HEADER: ""})
+def with_start(link: str, digest: str) -> str:
+    return to_json(headers_in(link) | {START_HEADER: digest})
 
 
-def has_start(link: str) -> bool:
-    return START_HEADER in headers_in(link)
+def start_in(link: str) -> str | None:
+    """Return the digest of the signal's `start=`, if it has arrived during a round."""
+    return headers_in(link).get(START_HEADER)

@@ -140,10 +140,11 @@ def deliver(
             return DeliveryOutcome(is_stored=True)
         yield from waiting_calls.check(run, start)
     yield from signal_keys.add(run, item.key, key, number, now)
-    item = item._replace(link=with_start(item.link), idempotency_key=key)
+    item = item._replace(idempotency_key=key)
     text = as_text(start.text)
     yield from execute(_STORE_START, run, start.name, text, start.digest, start.body)
     if found is not None and found.is_unfinished:
+        item = item._replace(link=with_start(item.link, start.digest))
         if found.next_round == "no":
             yield from execute(_SET_NEXT_ROUND, run, "yes")
         return DeliveryOutcome(is_stored=True, number=(yield from inbox.send(item, now)))

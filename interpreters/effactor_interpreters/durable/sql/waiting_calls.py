@@ -3,9 +3,10 @@
 An id stores only its latest `start=`. If we replaced a waiting call, its job would be skipped, and
 the later job would run twice.
 
-A call *waits* while a signal that came with it is unread, and has not begun the current round. So
-once a round has read that signal, other arguments are accepted. Another workflow always is, because
-a deployment must be able to replace the workflow of an id.
+A call *waits* during a round, while a signal that came with it is unread and has not begun that
+round. Other arguments are accepted once that signal is read, or the id has no round: `cancel` and
+`terminate` must be a way out. Another workflow is always accepted, because a deployment must be
+able to replace the workflow of an id.
 """
 
 from __future__ import annotations
@@ -15,7 +16,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from effactor_interpreters.durable.records.damage import numbers_in
 from effactor_interpreters.durable.records.programs import ProgramCall
 from effactor_interpreters.durable.records.signal_errors import waiting_call_error
-from effactor_interpreters.durable.records.signal_marks import has_start
+from effactor_interpreters.durable.records.signal_marks import start_in
 from effactor_interpreters.durable.sql.inbox import IS_USER_SIGNAL
 from effactor_interpreters.storage.transactions import execute
 
@@ -28,8 +29,7 @@ _READ_LATEST_CALL: Final = "SELECT program, call, digest, body FROM effactor_rou
 # Selects the fields of `_Signal`. It is one statement, because a user's transaction holds no lock,
 # while signals move from the inbox to the journal.
 _READ_SIGNALS: Final = f"""
-    SELECT signal.*, state IN ('running', 'stuck'), effactor_runs.program, effactor_runs.digest,
-        generation > first_generation, unread
+    SELECT signal.*, generation > first_generation, unread
     FROM (
         SELECT false AS is_in_inbox, n, detail FROM effactor_events
         WHERE run = $1 AND {IS_USER_SIGNAL}
@@ -38,7 +38,7 @@ _READ_SIGNALS: Final = f"""
             coalesce((SELECT body FROM effactor_inbox WHERE run = $1 AND n = -item.n), '')
         FROM effactor_inbox AS item WHERE run = $1 AND {IS_USER_SIGNAL}
     ) AS signal, effactor_runs JOIN effactor_rounds ON id = run
-    WHERE id = $1 ORDER BY is_in_inbox, n
+    WHERE id = $1 AND state IN ('running', 'stuck') ORDER BY is_in_inbox, n
 """  # noqa: S608 - of constants
 _IS_UNFINISHED: Final = """
     SELECT 1 FROM effactor_runs WHERE id = $1 AND state IN ('running', 'stuck')
@@ -46,14 +46,11 @@ _IS_UNFINISHED: Final = """
 
 
 class _Signal(NamedTuple):
-    """A signal in the journal or in the inbox, followed by the columns of the latest round."""
+    """A signal in the journal or in the inbox, followed by the columns of the current round."""
 
     is_in_inbox: bool
     number: int
     link: str
-    is_unfinished: bool
-    program: str
-    digest: str
     has_continued: bool  # whether the round has returned `Again`, and so has lost its first events
     unread_events: str
 
@@ -89,14 +86,8 @@ def _replaces_stored_call(run: str, start: ProgramCall) -> Transaction[bool]:
     signals = [_Signal(*row) for row in (yield from execute(_READ_SIGNALS, run))]
     if not signals:
         return False
-    latest_round = signals[0]
-    unread_events = set(numbers_in(str(latest_round.unread_events)))
+    unread_events = set(numbers_in(str(signals[0].unread_events)))
     unread = [each for each in signals if each.is_in_inbox or each.number in unread_events]
-    if not latest_round.is_unfinished:
-        # The signals that a round has left go to the next `start=`. Only a call that was queued
-        # behind other arguments of its workflow stands for a job, which has not had its round.
-        if latest.name != latest_round.program or latest.has_digest(latest_round.digest):
-            return False
-    elif len(unread) == len(signals) and not latest_round.has_continued:
+    if len(unread) == len(signals) and not signals[0].has_continued:
         del unread[0]  # the round has read nothing, so the oldest signal has begun it
-    return any(has_start(signal.link) for signal in unread)
+    return any(start_in(signal.link) == latest.digest for signal in unread)
