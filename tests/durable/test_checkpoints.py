@@ -895,7 +895,7 @@ def _ignore(*_details: object) -> None:
 @on_engines("temporal")
 async def test_temporal_without_a_store_is_stuck_until_a_worker_has_one(engine: Engine) -> None:
     OUTSIDE.body = pay_one
-    async with process(main, path=engine.where) as durable:
+    async with process(main, path=engine.where, actors=[]) as durable:
         with pytest.raises(RunStuck, match=r"needs a database on Temporal; .*store="):
             await durable.run(main(), id=engine.id)
     assert not OUTSIDE.paid
