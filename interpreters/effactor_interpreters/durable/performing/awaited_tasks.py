@@ -60,7 +60,8 @@ def _activity_of_task(task: Any, tasks: set[object]) -> Activity:
     awaited = [each for each in getattr(waiter, "_children", [waiter]) if not each.done()]
     if awaited and tasks.issuperset(awaited):
         return Activity.BLOCKED
-    coroutine = task.get_coro() if isinstance(task, asyncio.Task) else task.driver.steps
+    driver = getattr(task, "driver", None)  # only an actor has one
+    coroutine = task.get_coro() if driver is None else driver.steps
     for frame in frames_of(coroutine):
         module = frame.f_globals.get("__name__")
         is_wait = module == "asyncio.tasks" and frame.f_code.co_name == "wait"
