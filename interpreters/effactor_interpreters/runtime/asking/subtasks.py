@@ -39,11 +39,11 @@ from effactor.programs._step_keys import (
 from effactor.topics._errors import Unencodable
 from effactor_interpreters.runtime.asking.factory_snapshots import Snapshot, snapshot_of
 from effactor_interpreters.runtime.handling.message_keys import (
-    class_in_keys,
     new_unstored_work,
     receiver_in_keys,
 )
 from effactor_interpreters.runtime.persistence.encoding import encoding_of
+from effactor_interpreters.runtime.persistence.persistent_classes import class_in_keys
 from effactor_interpreters.runtime.state.ask_ids import current_ask_ids
 from effactor_interpreters.runtime.state.envelope import MessageEnvelope
 

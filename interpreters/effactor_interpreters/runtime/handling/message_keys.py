@@ -10,7 +10,7 @@ from effactor.actors._task import Task
 from effactor.programs._exits import Succeeded
 from effactor.programs._step_keys import KeyedWork, KeyScope, SubtaskId, UnstoredWork
 from effactor_interpreters.runtime.persistence.encoding import encoding_of
-from effactor_interpreters.runtime.persistence.persistent_classes import is_stable
+from effactor_interpreters.runtime.persistence.persistent_classes import class_in_keys, is_stable
 
 if TYPE_CHECKING:
     from effactor.programs._step_keys import CheckpointRecords, StepKey
@@ -119,11 +119,6 @@ def receiver_in_keys(receiver: Cell, actor_class: type) -> object:
     if is_stable(path, receiver.parent):
         return path
     return class_in_keys(actor_class)
-
-
-def class_in_keys(actor_class: type) -> object:
-    """Return *actor_class*, or the user's original class if *actor_class* is a proxy class."""
-    return getattr(actor_class, "__effactor_placed__", actor_class)
 
 
 def _receiver_and_message(receiver: Cell, actor_class: type, message: object) -> object:

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, cast
 from effactor._internal.fields import fields
 from effactor._internal.quoting import class_of, quoted
 from effactor.actors._methods import is_method_message, message_classes, name_of_message
-from effactor_interpreters.runtime.handling.message_keys import class_in_keys
+from effactor_interpreters.runtime.persistence.persistent_classes import class_in_keys
 from effactor_interpreters.runtime.state.chosen_ids import used_id_error
 from effactor_interpreters.storage.values import is_same_digest
 from effactor_interpreters.storage.values.values import undecodable
