@@ -594,6 +594,7 @@ async def begin(stores: Stores) -> None:
     with (
         patch.object(Receivers, "send", _fail_to_send),
         patch.object(Receivers, "send_timer", side_effect=ConnectionError),
+        patch.object(Receivers, "copy_of_timer", return_value=None),
         patch.object(channel_delivery, "MAX_ATTEMPTS", 1),
     ):
         await _second_deployment(stores)
