@@ -24,6 +24,7 @@ from dataclasses import dataclass, field, replace
 from hashlib import blake2b
 from typing import TYPE_CHECKING, Final, Literal, NamedTuple, Self, final, get_args
 
+from effactor._internal.quoting import class_of
 from effactor.programs._signals import is_reserved
 from effactor_interpreters.durable.machine.held_exceptions import HeldException, Repair
 from effactor_interpreters.durable.machine.repeatable_steps import SINCE_START
@@ -437,7 +438,7 @@ class WorkflowState:
             label = label_of(carried)
             if "are_keys" in label:
                 keys = unpacked(carried)  # format 6 has a list
-                state.signal_keys = dict.fromkeys(keys) if type(keys) is list else keys
+                state.signal_keys = dict.fromkeys(keys) if class_of(keys) is list else keys
             else:
                 state.receive_signal(str(label.get("signal")), [carried])
         return state
