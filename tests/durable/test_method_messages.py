@@ -84,6 +84,7 @@ async def test_the_next_process_sends_it_from_the_outbox_and_from_a_stored_timer
     with (
         patch.object(Receivers, "send", side_effect=ConnectionError),
         patch.object(Receivers, "send_timer", side_effect=ConnectionError),
+        patch.object(Receivers, "copy_of_timer", return_value=None),
     ):
         async with ActorSystem() as system, worker(system):
             await system.ask(FRONT, StoredTill.forward(pay(1)))

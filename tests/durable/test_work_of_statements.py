@@ -237,6 +237,7 @@ def of_actors() -> dict[str, Transaction[Any]]:
         "prune empty rows": execute(store._PRUNE_EMPTY_ROWS, NOW, 5),
         "set timer": timers.apply("actor 1", 1, timer, NOW),
         "cancel all timers": timers.cancel_all("actor 1"),
+        "overdue timers": timers.overdue("actor 1", NOW),
         "find timer": timers.is_set("actor 1", tick.text),
         "cancel timer": timers.apply("actor 1", 1, timers.CancelledTimer("poll"), NOW),
         "ids of actors": execute(store._IDS, "Account", "id 2", 5),

@@ -28,6 +28,7 @@ from zlib import crc32
 
 from effactor_interpreters.storage import outbox
 from effactor_interpreters.storage.message_seeds import with_seed_of
+from effactor_interpreters.storage.needs import is_need
 from effactor_interpreters.storage.outbox import TIMER_PREFIX, OutboxEntry
 from effactor_interpreters.storage.transactions import as_key, execute, execute_many
 
@@ -88,7 +89,7 @@ def is_due(actor: str, now: str) -> str:
 
 # One crash may have had any cause. After more, only the outbox tries, because it counts them.
 _DUE_CHANNELS: Final = f"""
-    SELECT receiver FROM effactor_channels AS channel
+    SELECT receiver, needs FROM effactor_channels AS channel
     WHERE {is_due("$1", "CAST($2 AS float8)")} AND crashes <= 1 ORDER BY expires, receiver
 """  # noqa: S608 - of constants
 _UNHANDLED_ENTRY: Final = f"""
@@ -206,7 +207,8 @@ def is_set(actor: str, message_id: str) -> Transaction[bool]:
 def overdue(actor: str, now: float) -> Transaction[list[OutboxEntry]]:
     """Return an actor's due timers, without those that were handled or have failed, in order."""
     channels = yield from execute(_DUE_CHANNELS, actor, now)
-    rows = yield from execute_many(_UNHANDLED_ENTRY, [(actor, name) for [name] in channels])
+    intact = [(actor, receiver) for receiver, needs in channels if is_need(needs)]
+    rows = yield from execute_many(_UNHANDLED_ENTRY, intact)
     return sorted((OutboxEntry(*row) for row in rows), key=attrgetter("at"))
 
 
