@@ -7,12 +7,11 @@ would confuse with another: one that holds an `@actormethod`, or is the method o
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, cast
+from typing import TYPE_CHECKING
 
 from effactor._internal.fields import fields
 from effactor._internal.quoting import class_of, quoted
 from effactor.actors._methods import is_method_message, message_classes, name_of_message
-from effactor_interpreters.runtime.persistence.persistent_classes import class_in_keys
 from effactor_interpreters.runtime.state.chosen_ids import used_id_error
 from effactor_interpreters.storage.values import is_same_digest
 from effactor_interpreters.storage.values.values import undecodable
@@ -29,7 +28,8 @@ def fingerprint_of(envelope: MessageEnvelope, values: Values) -> str:
     name = values.name(cls)
     with_owners = True
     if is_method_message(cls):
-        actor_class = cast("type[object]", class_in_keys(type(envelope.cell.actor)))
+        actor_class: type[object] = type(envelope.cell.actor)
+        actor_class = getattr(actor_class, "__effactor_placed__", actor_class)  # behind a proxy
         own_methods = message_classes(actor_class, cls.__name__)
         if cls in own_methods:
             # The receiver tells whose method it is, even after that has moved to a base class.
