@@ -185,6 +185,10 @@ class Ledger(Actor[Job], persistent="oracle-ledger"):
         match step:
             case Ask(has_id=True):
                 await self.replica.send(step, run)
+            case Ask() if _has_stored_reply(step.job):
+                # A repeated handler repeats this very message, so it must be applied once.
+                asked = _sent_by(self.context.message.id, step.job)
+                await self.replica.send(replace(step, job=asked), run)
             case Ask() | Tell():
                 await self.replica.send(replace(step, job=_sent_by(run, step.job)), run)
             case CallOutside():
@@ -208,9 +212,15 @@ class Ledger(Actor[Job], persistent="oracle-ledger"):
                 self.replica.record(Deleted(run, tuple(self.jobs_by_run), witness.name))
 
 
-def _sent_by(run: str, job: Job) -> Job:
-    """Add the sending run to a job's name, since a repeated handler sends a different message."""
-    return replace(job, name=f"{job.name}@{run}")
+def _has_stored_reply(job: Job) -> bool:
+    """Return whether a job changes or sends something. Otherwise its repetition is handled anew."""
+    sends = any(isinstance(step, Tell | SetTimer) for step in job.steps)
+    return job.effect == "write" or (job.effect == "read" and sends)
+
+
+def _sent_by(cause: str, job: Job) -> Job:
+    """Add the sending run or message to a job's name, since each sends a job of its own."""
+    return replace(job, name=f"{job.name}@{cause}")
 
 
 @asynccontextmanager
