@@ -26,6 +26,8 @@ from effactor import (
     virtual,
 )
 from effactor.durable import Durable
+from effactor.interpreters import Simulation, simulate
+from effactor.middleware import RetryMiddleware
 from effactor.programs import checkpoint, step_key
 from effactor.schedules import recurs
 from effactor_interpreters.runtime.persistence.stores import stores_of
@@ -101,6 +103,10 @@ class Wallet(Actor, persistent="wallet"):
         await BOB.tell(Wallet.deposit(cents), options=as_(message_id))
 
     @actormethod
+    async def order_payment(self) -> None:
+        await ADA.tell(Wallet.pay("step key"), options=as_("p"))
+
+    @actormethod
     @program
     def start(self, cents: int) -> Do[None, Any]:
         yield from free_start(deposit_as(cents, "of the run"), id="run")
@@ -130,11 +136,16 @@ async def ask_clerk(_cents: int) -> None:
     clerk_keys.append(await virtual(Clerk, "c").ask(Clerk.key()))
 
 
+async def with_step_key(cents: int) -> None:
+    await BOB.ask(Wallet.deposit(cents, note=next(CLOCK)), options=as_(f"{step_key()}/deposit"))
+
+
 WAYS: dict[str, Callable[[int], Awaitable[None]]] = {
     "once": deposit,
     "halves": in_halves,
     "checkpoint": with_checkpoint,
     "clerk": ask_clerk,
+    "step key": with_step_key,
 }
 
 
@@ -268,6 +279,37 @@ async def test_a_step_key_is_refused_only_within_one_execution(engine: Engine) -
     failures[:] = [ConnectionError()]
     async with engine.process(repeated_step, actors=[Wallet]) as durable:
         assert await durable.run(repeated_step(), id="r") == 1
+
+
+@pytest.mark.parametrize("repeater", ["middleware", "outbox"])
+def test_a_step_key_is_not_refused_when_effactor_repeats_a_handler(repeater: str) -> None:
+    async def scenario(sim: Simulation) -> int:
+        sim.allow(ConnectionError)
+        failures[:] = [ConnectionError()]
+        async with ActorSystem(store="shop.db") as system:
+            payer = ADA
+            if repeater == "outbox":
+                await virtual(Wallet, "shop").ask(Wallet.order_payment())
+            else:
+                payer = await system.spawn(
+                    Wallet, name="w", middlewares=[RetryMiddleware(recurs(1))]
+                )
+                await payer.ask(Wallet.pay("step key"), options=as_("p"))
+            await until(lambda: payer.ask(Wallet.read()))
+            return await BOB.ask(Wallet.read())
+
+    ended = simulate(scenario)
+    assert (ended.error, ended.value) == (None, 10)
+
+
+@simulated
+async def test_a_step_key_is_refused_when_the_user_repeats_a_failed_id_with_other_content() -> None:
+    failures[:] = [ConnectionError()]
+    async with ActorSystem(store="shop.db"):
+        with pytest.raises(ConnectionError):
+            await ADA.ask(Wallet.pay("step key"), options=as_("p"))
+        with pytest.raises(ValueError, match=USED_ID):
+            await ADA.ask(Wallet.pay("step key", 500), options=as_("p"))
 
 
 @simulated
