@@ -106,7 +106,7 @@ class Pin:
         (list[IPv4Address], [HIDDEN], HIDDEN),
         (Login | Token, {"$type": HIDDEN}, HIDDEN),
         (Token, {"password": HIDDEN}, HIDDEN),
-        (Pin, {"digits": 1234}, "1234"),
+        (Pin, {"digits": 123}, "123"),
     ],
 )
 def test_the_reason_for_setting_a_signal_aside_quotes_no_value(

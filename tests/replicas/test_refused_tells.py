@@ -42,6 +42,8 @@ async def check_that_a_retry_runs_the_handler(system: ActorSystem, lines: list[s
     states = partial(query, system, "SELECT state, attempts FROM effactor_outbox")
     await eventually(states, [("set_aside", 1)])
     assert Deposit.attempts == 1
+    [[error]] = await query(system, "SELECT error FROM effactor_outbox")
+    assert "return from the handler instead" in error
     assert await system.ask(BOB, read) == lines
     Deposit.is_frozen = False
     await store_of(system).database.write(partial(outbox.retry, [], 0))

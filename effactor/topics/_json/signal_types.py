@@ -19,7 +19,7 @@ _LONGEST_REASON: Final = 300  # error explanations are cut to this many characte
 _LEFT_OUT: Final = "<value>"
 # A shorter text is removed from an explanation only where it stands in quotes. Elsewhere it is more
 # likely to be a limit or a word of that explanation.
-_SHORTEST_SECRET: Final = 4
+_SHORTEST_SECRET: Final = 3  # as the security code of a card
 _MOST_QUOTED_BITS: Final = 1000  # Python refuses to write much larger integers
 # Matches the details that pydantic appends to each error. We remove them, because they quote the
 # input, which may be a secret.

@@ -164,6 +164,7 @@ database = {"ENGINE": "django.db.backends.sqlite3", "NAME": ":memory:"}
 settings.configure(ROOT_URLCONF=__name__, ALLOWED_HOSTS=["*"], DATABASES={"default": database})
 django.setup()
 from effactor.django import atomic
+from effactor.interpreters import simulate
 
 @atomic
 def mark_paid(order): return order
@@ -171,15 +172,24 @@ def mark_paid(order): return order
 def shows_the_result(request): return HttpResponse(f"paid {mark_paid(1)}")
 def after_the_commit(request): on_commit(lambda: mark_paid(1))
 async def in_a_thread(request): return HttpResponse(await sync_to_async(mark_paid)(1))
+async def on_a_loop(request): return HttpResponse(f"paid {mark_paid(1)}")
 
-views = [shows_the_result, after_the_commit, in_a_thread]
+def run(step): return simulate(lambda sim: sim.answer(mark_paid, 7) or sim.run(step)).value
+class Runner:
+    def answer(self, step): return simulate(lambda sim: sim.answer(mark_paid, 8) or sim.run(step))
+def with_a_function(request): return HttpResponse(run(mark_paid(1)))
+def with_a_method(request, runner=Runner()): return HttpResponse(runner.answer(mark_paid(1)).value)
+
+views = [shows_the_result, after_the_commit, in_a_thread, on_a_loop, with_a_function, with_a_method]
 urlpatterns = [path(view.__name__, view) for view in views]
 for view in views:
-    print(Client(raise_request_exception=False).get("/" + view.__name__).exc_info[1])
+    response = Client(raise_request_exception=False).get("/" + view.__name__)
+    print(response.exc_info[1] if response.exc_info else response.content)
 """
 
 
 @pytest.mark.process
 def test_a_view_of_django_that_calls_an_atomic_fails() -> None:
     output = subprocess.check_output([sys.executable, "-c", VIEWS_OF_DJANGO], text=True)
-    assert output.count("mark_paid: a call of this @atomic only builds a step") == 3
+    assert output.count("mark_paid: a call of this @atomic only builds a step") == 4
+    assert output.endswith("b'7'\nb'8'\n")

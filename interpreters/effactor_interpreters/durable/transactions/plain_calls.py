@@ -6,7 +6,8 @@ may run it. So we raise in these cases:
 
 * The caller drops the step, as the bytecode of its frame shows.
 * The step is returned to a library that only calls functions, such as a pool of threads.
-* A Django view builds it, and none of the functions in between mentions a way to run a program.
+* A Django view builds it, and no function in between mentions a way to run a program, or names a
+  helper that does.
 * A function of `free_call` or `free_thread` builds it, and ends without having run any program.
   That error is raised when the function returns: see `RunningCall.error_of_unrun_step`.
 
@@ -20,7 +21,8 @@ from __future__ import annotations
 
 import dis
 import sys
-from inspect import CO_GENERATOR
+from inspect import CO_GENERATOR, getattr_static
+from types import FunctionType
 from typing import TYPE_CHECKING, Final
 
 from effactor._internal.module_names import is_effactor_module
@@ -35,7 +37,8 @@ if TYPE_CHECKING:
 
 # The packages that call a function for their caller, as in `sync_to_async(mark_paid)(order)`.
 _CALLERS_OF_FUNCTIONS: Final = frozenset({"anyio", "asgiref", "asyncio", "concurrent", "threading"})
-_DJANGOS_HANDLERS: Final = "django.core.handlers."
+# An async view under WSGI, and a plain one under ASGI, are called by asgiref, in another thread.
+_CALLERS_OF_VIEWS: Final = ("django.core.handlers.", "asgiref.sync")
 _WAYS_TO_RUN: Final = frozenset({"run_free", "simulate", "dry_run", "explore"})
 # A statement such as `steps.extend(map(book, orders))` keeps the steps, although it drops a result.
 _KEEPING_METHODS: Final = frozenset({"extend", "extendleft", "update"})
@@ -54,8 +57,10 @@ def refuse_plain_call(name: str, decorator: str) -> None:
         f'"yield from {name}(...)" in a workflow; for a view or another step, move its code into a '
         "plain function, and call that from both"
     )
-    if _is_dropped_by(caller) or _is_in_view(caller):
+    if _is_dropped_by(caller):
         raise TypeError(text)
+    if _is_in_view(caller):
+        raise TypeError(f"{text}; if the view does run the step, call run_free in the view itself")
     call = current_call.get()
     if call is not None and call is not IN_HANDLER:
         call.unrun_step = text
@@ -73,12 +78,21 @@ def _is_dropped_by(caller: FrameType) -> bool:
 
 
 def _is_in_view(caller: FrameType) -> bool:
+    in_between: list[FrameType] = []
     for frame in _users_frames(caller):
-        if _module_of(frame).startswith(_DJANGOS_HANDLERS):
-            return True
-        if not _WAYS_TO_RUN.isdisjoint(frame.f_code.co_names):
-            return False
+        if _module_of(frame).startswith(_CALLERS_OF_VIEWS):
+            return not any(map(_may_run_programs, in_between))
+        in_between.append(frame)
     return False
+
+
+def _may_run_programs(frame: FrameType) -> bool:
+    """Return whether *frame* mentions a way to run, or a function or a method that does."""
+    names = frame.f_code.co_names
+    variables = [*frame.f_locals.values(), *map(frame.f_globals.get, names)]
+    members = [getattr_static(each, name, None) for each in variables for name in names]
+    helpers = [each.__code__ for each in variables + members if type(each) is FunctionType]
+    return any(_WAYS_TO_RUN.intersection(code.co_names) for code in [frame.f_code, *helpers])
 
 
 def _users_frames(innermost: FrameType) -> Iterator[FrameType]:

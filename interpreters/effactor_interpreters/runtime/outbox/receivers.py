@@ -109,7 +109,10 @@ class RefusedEntry(Exception):
     """The handler has raised a declared error. It would do so again, so we do not retry."""
 
     def __init__(self, error: Exception) -> None:
-        super().__init__(f"its handler has refused it with {error_text(error)}")
+        super().__init__(
+            f"its handler has refused it with {error_text(error)}; if that is a normal outcome, "
+            "return from the handler instead of raising"
+        )
 
 
 def _is_json(text: str) -> bool:
