@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 import asyncio
+from datetime import UTC, datetime, timedelta
 from typing import TYPE_CHECKING, Any, Final
+from unittest.mock import patch
 
 import pytest
 from durable.every_engine import on_engines
+from format_6 import starting_in_format_6
 from lives import as_main, life, outsider, process, simulated, slow
 
 from effactor import free_call, free_sleep, free_wait_for_signal, gather, race
@@ -50,6 +53,7 @@ DEADLINES: Final[dict[str, Callable[[float], Body]]] = {
     "outer": lambda seconds: SHIPPED.timeout(500).timeout(seconds),
     "race with a sleep": lambda seconds: race(SHIPPED, free_sleep(seconds)),
     "more waits than a status lists": MANY_WAITS.timeout,
+    "many timers": gather([SHIPPED.timeout(500)] * 30).timeout,
 }
 
 
@@ -72,11 +76,37 @@ async def test_a_deadline_that_has_passed_in_a_downtime_is_not_named(kind: str) 
     assert await named_runs(with_deadline(60)) == []
 
 
+@pytest.mark.parametrize("kind", ["wait", "more waits than a status lists", "many timers"])
 @simulated
-async def test_another_overdue_timer_does_not_hide_a_shortened_timeout() -> None:
-    await life(gather([free_sleep(12), SHIPPED.timeout(48)]), 5)
+async def test_another_overdue_timer_does_not_hide_a_shortened_timeout(kind: str) -> None:
+    def beside_a_sleep(seconds: float) -> Body:
+        return gather([DEADLINES[kind](seconds), free_sleep(2).then(free_sleep(10))])
+
+    await life(beside_a_sleep(48), 5)
     await asyncio.sleep(25)
-    assert await named_runs(gather([free_sleep(12), SHIPPED.timeout(24)])) == ["r"]
+    assert await named_runs(beside_a_sleep(24)) == ["r"]
+    await asyncio.sleep(600)
+    assert await named_runs(beside_a_sleep(48)) == []
+
+
+@simulated
+async def test_a_run_of_format_6_with_many_waits_is_named_too() -> None:
+    with starting_in_format_6():
+        await life(MANY_WAITS.timeout(48), 30)
+    assert await named_runs(MANY_WAITS.timeout(24)) == ["r"]
+
+
+@on_engines("temporal")
+async def test_an_earlier_timer_hides_no_shortened_timeout_on_temporal(engine: Engine) -> None:
+    def beside_a_sleep(seconds: float) -> Any:
+        return as_main(gather([free_sleep(600), SHIPPED.timeout(seconds)]))
+
+    await engine.suspend(beside_a_sleep(3600), at="signal 'shipped'")
+    for seconds, hours, named in (1800, 0.75, [engine.id]), (3600, 2, []):
+        async with engine.outsider(beside_a_sleep(seconds)) as web:
+            later = datetime.now(UTC) + timedelta(hours=hours)
+            with patch.object(web._system.world, "now", return_value=later):
+                assert list(await web.check()) == named
 
 
 @simulated

@@ -19,7 +19,7 @@ from effactor.programs._signals import is_reserved
 from effactor.topics._errors import Undecodable
 from effactor_interpreters.durable.performing.performer import LOG
 from effactor_interpreters.durable.performing.run_steps import EngineStep
-from effactor_interpreters.durable.records.events import State
+from effactor_interpreters.durable.records.events import LISTED_WAITS, State
 from effactor_interpreters.durable.records.plain_json import StoredValue
 from effactor_interpreters.fibers.context_variables import using_values
 from effactor_interpreters.fibers.synchronous import error_of
@@ -188,11 +188,20 @@ class StoredTimers(NamedTuple):
 
     Attributes:
         due_times: In seconds since 1970, the earliest first.
-        is_complete: If False, the run may have further timers, which are due no earlier.
+        is_complete: If False, the run may have further timers, which are due no earlier. A run of
+            format 6 may also have earlier ones.
+        wake: A time before which no timer is due, or None.
     """
 
     due_times: Sequence[float]
     is_complete: bool
+    wake: float | None
+
+    @classmethod
+    def of_waits(cls, listed: Sequence[float | None], wake: float | None) -> StoredTimers:
+        """*listed* has the due time of each wait that the run's status lists, or None."""
+        due_times = sorted(due for due in listed if due is not None)
+        return cls(due_times, len(listed) < LISTED_WAITS, wake)
 
 
 class RunSnapshot(NamedTuple):

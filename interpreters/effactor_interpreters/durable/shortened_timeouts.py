@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Final
 
 from effactor.programs._errors import RunStuck
 from effactor_interpreters.durable.records.events import Reaction
+from effactor_interpreters.durable.records.formats import FIRST_FORMAT
 
 if TYPE_CHECKING:
     from effactor_interpreters.durable.engine import RunSnapshot, StoredTimers
@@ -54,8 +55,11 @@ def _newly_overdue(machine: Machine, stored: StoredTimers, now: float) -> list[R
     """Return the overdue timers for which the old code had no timer that was due as early."""
     # We know nothing about the timers that are missing from an incomplete list. So we assume the
     # earliest possible time for them, which reports a run only if it has certainly changed.
-    latest = math.inf if stored.is_complete else max(stored.due_times, default=math.inf)
-    old_due_times = chain(stored.due_times, repeat(latest))
+    known = stored.due_times
+    if not stored.is_complete and machine.format == FIRST_FORMAT:
+        known = [] if stored.wake is None else [stored.wake]
+    latest = math.inf if stored.is_complete else max(known, default=math.inf)
+    old_due_times = chain(known, repeat(latest))
     old_due = next(old_due_times)
     timers: list[RunTimer] = []
     for timer in machine.timers.due_by(now):

@@ -17,6 +17,7 @@ Invariants:
 from __future__ import annotations
 
 import logging
+import math
 from collections import deque
 from collections.abc import Reversible
 from datetime import UTC, datetime
@@ -291,7 +292,14 @@ class Requests:
         """List up to 20 of the steps, signals and timers that the program is waiting for."""
         waits = map(self._described, self._open.values())
         stopping = (RunWait(each, "step", self.text_of_end(each)) for each in self._stopping)
-        return list(islice(chain(stopping, waits, self.timers.waits()), LISTED_WAITS))
+        others = list(islice(chain(stopping, waits), LISTED_WAITS))
+        room = LISTED_WAITS - len(others)
+        timers = list(islice(self.timers.waits(), room + 1))
+        if len(timers) > room:
+            # `check` learns from this list which timers are due first.
+            earliest = self.timers.due_by(math.inf, limit=max(room, LISTED_WAITS // 2))
+            timers = [timer.as_wait() for timer in earliest]
+        return [*others[: LISTED_WAITS - len(timers)], *timers]
 
     def _described(self, waiting: _OpenRequest) -> RunWait:
         entry = waiting.entry

@@ -71,6 +71,11 @@ class RunTimer:
         """A description for display."""
         return f"timer {float(self.seconds)} s"
 
+    def as_wait(self) -> RunWait:
+        """Describe the timer for display. A paused timeout has no due time."""
+        due = None if self.due == math.inf else self.due
+        return RunWait(self.position, "timer", self.text, due)
+
     def cancel(self) -> None:
         self.timers.remove(self)
 
@@ -165,10 +170,10 @@ class RunTimers:
             heapq.heappop(self._heap)
         return self._heap[0].due if self._heap else None
 
-    def due_by(self, now: float) -> list[RunTimer]:
-        """Return the timers that are due by *now*, earliest first, without removing them."""
+    def due_by(self, now: float, limit: float = math.inf) -> list[RunTimer]:
+        """Return up to *limit* timers that are due by *now*, earliest first. They stay open."""
         due_timers: list[_Queued] = []
-        while (due := self.next_due()) is not None and due <= now:
+        while len(due_timers) < limit and (due := self.next_due()) is not None and due <= now:
             due_timers.append(heapq.heappop(self._heap))
         # We popped these entries only to read them in order, so push them back.
         for queued in due_timers:
@@ -202,7 +207,5 @@ class RunTimers:
         return siblings[-1]
 
     def waits(self) -> Iterator[RunWait]:
-        """Yield the open timers for display. A paused timeout has no due time."""
-        for timer in self:
-            due = None if timer.due == math.inf else timer.due
-            yield RunWait(timer.position, "timer", timer.text, due)
+        """Yield the open timers for display."""
+        return (timer.as_wait() for timer in self)

@@ -11,6 +11,7 @@ import json
 import re
 from collections.abc import Iterable
 from dataclasses import dataclass, field
+from datetime import datetime
 from typing import Final, Literal, NamedTuple, Self, final
 
 from effactor._internal.unix_time import utc_datetime
@@ -363,6 +364,12 @@ class RunWait(NamedTuple):
             return self.text
         due = utc_datetime(min(self.due, LATEST_TIME))
         return f"{self.text}, due {due:%Y-%m-%d %H:%M:%S} UTC"
+
+
+def due_time_in(description: str) -> float | None:
+    """Read the due time of a timer, in whole seconds, from the text of `RunWait.describe`."""
+    match = re.fullmatch(r"timer \S+ s, due ([0-9: -]+) UTC", description)
+    return None if match is None else datetime.fromisoformat(f"{match[1]}Z").timestamp()
 
 
 def listed_unread(names: Iterable[str]) -> list[str]:

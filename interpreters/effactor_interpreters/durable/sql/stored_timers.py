@@ -6,7 +6,6 @@ from typing import TYPE_CHECKING, Final
 
 from effactor_interpreters.durable.engine import StoredTimers
 from effactor_interpreters.durable.records.damage import is_time, waits_in
-from effactor_interpreters.durable.records.events import LISTED_WAITS
 from effactor_interpreters.durable.sql.journal import UNREAD
 from effactor_interpreters.storage.transactions import execute
 
@@ -25,9 +24,5 @@ def read(run: str, last_event: int) -> Transaction[StoredTimers | None]:
     if not rows:
         return None
     wake, stored_waits = rows[0]
-    waits = [wait for wait in waits_in(stored_waits) if wait.kind != UNREAD]
-    if len(waits) >= LISTED_WAITS:
-        # The list is cut off, and may lack any timer. But none is due before the run is to wake.
-        return StoredTimers([wake] if is_time(wake) else [], is_complete=False)
-    due_times = sorted(wait.due for wait in waits if wait.due is not None)
-    return StoredTimers(due_times, is_complete=True)
+    listed = [wait.due for wait in waits_in(stored_waits) if wait.kind != UNREAD]
+    return StoredTimers.of_waits(listed, wake if is_time(wake) else None)

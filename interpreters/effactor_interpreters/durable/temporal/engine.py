@@ -46,7 +46,7 @@ from effactor_interpreters.durable.performing.performer import LOG
 from effactor_interpreters.durable.performing.permits import LimitWaits
 from effactor_interpreters.durable.performing.run_steps import awaited_limits
 from effactor_interpreters.durable.pruning import Pruned, RepeatingRun, find_cutoff, prune_store
-from effactor_interpreters.durable.records.events import JournalEvent
+from effactor_interpreters.durable.records.events import JournalEvent, due_time_in
 from effactor_interpreters.durable.records.formats import RunTooNew
 from effactor_interpreters.durable.records.steps import JournalName
 from effactor_interpreters.durable.step_codec import StepCodec
@@ -716,8 +716,11 @@ class TemporalEngine:
         last = workflow_state.last
         if last is None or last.held is not None or await reader.stuck_reason():
             return RunSnapshot(journal, None)
-        due_times = [] if last.alarm is None else [last.alarm]
-        return RunSnapshot(journal, StoredTimers(due_times, is_complete=False))
+        # The texts have only whole seconds, but the alarm is exact.
+        listed = [due_time_in(wait) for wait in last.waits]
+        if last.alarm is not None and last.alarm // 1 in listed:
+            listed[listed.index(last.alarm // 1)] = last.alarm
+        return RunSnapshot(journal, StoredTimers.of_waits(listed, last.alarm))
 
     async def prune(self, seconds: float, store: Store | None) -> Pruned:
         """Delete the runs that ended more than *seconds* ago.
