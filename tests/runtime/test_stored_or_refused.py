@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import threading
+from contextlib import suppress
 from itertools import count
 from typing import TYPE_CHECKING, Any
 
@@ -14,7 +15,7 @@ from effactor import Actor, ActorSystem, Do, free_sleep, free_start, free_tell, 
 from effactor.durable import Durable
 from effactor.errors import Unencodable
 from effactor.interpreters import simulate
-from effactor.topics import free_publish, topic
+from effactor.topics import Codec, free_publish, free_subscribe, topic
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -149,6 +150,34 @@ async def test_a_state_that_differs_at_each_load_is_not_taken_for_a_change() -> 
     assert [await deposit(Stamped), await deposit(Stamped)] == [10, 20]
 
 
+class Sealed:
+    def __init__(self, total: int) -> None:
+        self.total = total
+
+
+@simulated
+async def test_a_change_in_on_started_is_noticed_although_a_codec_encrypts_the_state() -> None:
+    nonces = count()
+    codec = Codec().with_(
+        Sealed,
+        encode=lambda sealed: [next(nonces), sealed.total],
+        decode=lambda parts: Sealed(parts[1]),
+    )
+
+    class Encrypted(WithBonus):
+        def save_state(self) -> Any:
+            return Sealed(self.total)
+
+        def load_state(self, state: Any) -> None:
+            self.total = state.total
+
+    async with ActorSystem(store=SHOP, codec=codec):
+        assert await virtual(Encrypted, "ada").ask(10) == 15
+    async with ActorSystem(store=SHOP, codec=codec):
+        with pytest.raises(RuntimeError, match="has changed the saved state"):
+            await virtual(Encrypted, "ada").ask(10)
+
+
 # ---------------------------------------------------------------- what a handler sends
 
 
@@ -189,6 +218,22 @@ async def test_a_message_that_the_outbox_cannot_hold_fails_the_handler(way: str,
             await sender.ask((way, what))
         assert "send its id" in str(raised.value)
         assert await sender.ask("count") == 1
+
+
+@simulated
+async def test_a_publication_that_fits_only_some_subscribers_reaches_none() -> None:
+    class Publisher(Wallet):
+        async def on_receive(self, message: int) -> int:  # type: ignore[override]
+            with suppress(Unencodable):
+                await self.context.system.publish(NOTES, "x" * message)
+                return 1
+            return 0
+
+    async with ActorSystem(store=SHOP) as system:
+        for name in ("short", "long" * 250):  # the name counts towards the limit
+            await system.run_free(free_subscribe(NOTES, await system.spawn(Archive, name)))
+        assert await virtual(Publisher, "ada").ask(2**20 - 800) == 0
+        await asyncio.sleep(10)
 
 
 @simulated

@@ -203,6 +203,28 @@ def test_a_stranger_does_not_adopt_states_without_an_owner(
     asyncio.run(main())
 
 
+def test_services_that_already_share_a_store_are_refused_until_one_is_named(
+    processes: Processes, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def main() -> None:
+        for cls in (ACCOUNT, RIVAL_ACCOUNT):
+            monkeypatch.setitem(sys.modules, cls.__module__, type(sys)(cls.__module__))
+            monkeypatch.setattr(sys.modules[cls.__module__], "Account", cls, raising=False)
+        for name in ("ada", "bob"):
+            async with ActorSystem(store=processes.store, service="both"):
+                await virtual(ACCOUNT if name == "ada" else RIVAL_ACCOUNT, name).ask("remind me")
+        await processes.execute("DELETE FROM effactor_service")
+        await processes.forget_owners()
+        for cls in (ACCOUNT, RIVAL_ACCOUNT):
+            with pytest.raises(ValueError, match="start the one that keeps them first, with serv"):
+                await processes.run(cls)
+        assert await processes.run(ACCOUNT, uses=ACCOUNT, service="bank") == 2
+        with refused("bank"):
+            await processes.run(RIVAL_ACCOUNT)
+
+    asyncio.run(main())
+
+
 @simulated
 async def test_names_and_classes_are_compared_in_a_simulation_too() -> None:
     async with ActorSystem(store="all.db", service="bank") as system:

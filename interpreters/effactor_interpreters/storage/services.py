@@ -194,9 +194,16 @@ def _check_earlier_timers(claim: Claim, kind: str, stored_name: str) -> Transact
     class_names = [need.class_name for need in needs if need.name == kind and need.class_name]
     packages = {name.partition(":")[0].partition(".")[0] for name in class_names}
     others = packages - claim.packages_for(kind)
-    # If two services have shared the tables, the one that is given a name keeps them.
-    if others and not (claim.is_named and others != packages):
-        raise _other_class_error(claim, kind, stored_name or name_of_packages(others))
+    is_shared = others != packages
+    if not others or (is_shared and claim.is_named):
+        return
+    if is_shared and not stored_name:
+        raise ValueError(
+            f"{claim.where}: the services {quoted(sorted(packages))} share the actors {kind!r} in "
+            f"{claim.path}; start the one that keeps them first, with service=, and give each "
+            "other service its own file, or its own schema with ?schema= in the URL"
+        )
+    raise _other_class_error(claim, kind, stored_name or name_of_packages(others))
 
 
 def _other_class_error(claim: Claim, kind: str, owner: str) -> ValueError:
