@@ -158,6 +158,22 @@ async def test_only_an_unread_signal_with_start_makes_its_call_wait(engine: Engi
         await durable.signal("r", "upload", start=job("d"))
 
 
+@program
+def job_with_again(file: str, *, has_read: bool = False) -> Do[object]:
+    yield from free_wait_for_signal("go" if has_read else "upload")
+    return file if has_read else Again(job_with_again(file, has_read=True))
+
+
+@simulated
+async def test_a_call_also_waits_behind_a_round_that_has_continued() -> None:
+    async with ActorSystem() as system, Durable(system, "shop.db", [job_with_again]) as durable:
+        await durable.signal("r", "upload", start=job_with_again("a"))
+        await waits(durable, "r", GO)
+        await durable.signal("r", "upload", start=job_with_again("b"))
+        with pytest.raises(ValueError, match=WAITING_CALL):
+            await durable.signal("r", "upload", start=job_with_again("c"))
+
+
 @dataclass
 class Secret:
     text: str

@@ -140,12 +140,20 @@ async def with_step_key(cents: int) -> None:
     await BOB.ask(Wallet.deposit(cents, note=next(CLOCK)), options=as_(f"{step_key()}/deposit"))
 
 
+async def after_other_asks(cents: int) -> None:
+    if failures:  # only the first call of the handler makes these
+        await BOB.ask(Wallet.read())
+        await virtual(Wallet, "cy").ask(Wallet.deposit(0))
+    await deposit(cents)
+
+
 WAYS: dict[str, Callable[[int], Awaitable[None]]] = {
     "once": deposit,
     "halves": in_halves,
     "checkpoint": with_checkpoint,
     "clerk": ask_clerk,
     "step key": with_step_key,
+    "after others": after_other_asks,
 }
 
 
@@ -173,6 +181,13 @@ async def test_a_repeated_handler_pays_once_through_its_asks() -> None:
         for number, message in enumerate([*messages, *messages], 1):
             await repeat(message, f"payment {number}")
             assert await BOB.ask(Wallet.read()) == 10 * number
+
+
+@simulated
+async def test_asks_of_another_class_or_to_another_receiver_do_not_shift_an_id() -> None:
+    async with ActorSystem(store="shop.db"):
+        await repeat(Wallet.pay("after others"))
+        assert await BOB.ask(Wallet.read()) == 10
 
 
 @simulated

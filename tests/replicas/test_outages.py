@@ -223,6 +223,20 @@ def test_the_next_process_continues_the_growing_pauses_and_a_success_resets_them
     in_virtual_time(scenario)
 
 
+def test_a_success_also_resets_the_pauses_of_a_later_page(monkeypatch: pytest.MonkeyPatch) -> None:
+    async def scenario() -> None:
+        network = new_network()
+        async with replicas(1) as [system]:
+            await send(system, "one", "dead", "flaky")
+            await asyncio.sleep(8)
+            network.is_down = False
+            await asyncio.sleep(10)  # the next attempt is at the second 15
+            assert network.delivered == ["dead", "flaky"]
+
+    monkeypatch.setattr(channel_delivery, "_PAGE_SIZE", 1)
+    in_virtual_time(scenario)
+
+
 def test_the_pauses_of_a_timer_grow_in_an_outage_too(monkeypatch: pytest.MonkeyPatch) -> None:
     async def scenario() -> None:
         network = new_network()

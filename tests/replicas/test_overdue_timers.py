@@ -111,12 +111,14 @@ async def test_a_message_cannot_cancel_a_timer_that_has_waited_behind_another() 
     async with replicas(1) as [system]:
         await system.ask(ADA, once(1, "a", "a"))
         await system.ask(ADA, once(2, "b", "b"))
+        await system.ask(ADA, once(4, "c", "c"))
         slow = SlowHandler()
         await slow.begin(system)
         await asyncio.sleep(3)
         await system.tell(ADA, cancel("b"))
+        await asyncio.sleep(2)
         await slow.end()
-        assert await system.ask(ADA, read) == ["slow", "a", "b"]
+        assert await system.ask(ADA, read) == ["slow", "a", "b", "c"]
 
 
 @pytest.mark.parametrize(("days_ago", "lines"), [(10, ["paid", "end"]), (8, ["end", "paid"])])
