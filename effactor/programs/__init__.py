@@ -29,6 +29,7 @@ operations on actors in `effactor.actors`.
 # * `_again`, `_patched`: continue-as-new; `free_patched`, the choice between old and new code
 # * `_checkpoints`: `checkpoint`; rejects concurrent calls that it cannot distinguish
 # * `_begun_calls`: makes a durable run stuck if a repeated step passes by a call that it has made
+# * `_expected_calls`: the stored calls that a repeated step has yet to reach
 # * `_step_keys`: `step_key`, `step_attempt`, `step_cancelled`; how a repeated step recognizes its
 #   checkpoints, and when a checkpoint's exception is stored
 # * `_buggify`: rare but valid behavior in simulations

@@ -75,9 +75,9 @@ def deliver() -> Do[None, Any]:
 
 
 @simulated
-async def test_plain_json_is_displayed_although_the_workflow_names_a_type() -> None:
+async def test_plain_json_does_not_show_what_the_type_of_its_wait_hides() -> None:
     async with process(deliver) as durable:
         await durable.start(deliver(), id="order-7")
         await durable.signal("order-7", "shipped", {"address": "Elm"})
         await durable.result("order-7")
-        assert "Elm" in str(await durable.history("order-7"))
+        assert "Elm" not in str(await durable.history("order-7"))

@@ -27,9 +27,9 @@ if TYPE_CHECKING:
 
 STARTED = 50.0
 NOW = 100.0
-CALL = ProgramCall("main", "main()", "digest", "arguments")
-NEXT_CALL = ProgramCall("next", "next()", "next digest", "next arguments")
-START = JournalEvent(0, STARTED, "start", "main", "main()", "arguments")
+CALL = ProgramCall("main", "main()", "digest", "[arguments]")
+NEXT_CALL = ProgramCall("next", "next()", "next digest", "[next arguments]")
+START = JournalEvent(0, STARTED, "start", "main", "main()", "[arguments,7]")
 STEP = JournalEvent(1, NOW, "step", "0", "pay()", "exit", "detail", "reaction", is_settled=True)
 MARK = Mark(1, NOW, "takeover", "", "ada")
 FAILURE = Ending("failed", "no money", "last exit")
@@ -299,7 +299,7 @@ def test_again_replaces_the_journal_by_a_start_and_the_unread_events(tables: Dir
     update = UPDATE._replace(events=[STEP._replace(number=4)])
     returned = tables.write(journal.continue_as_new(update, NEXT_CALL, [unread], NOW))
     assert returned == [
-        JournalEvent(0, NOW, "start", "next", "next()", "next arguments"),
+        JournalEvent(0, NOW, "start", "next", "next()", "[next arguments,7]"),
         JournalEvent(1, NOW, "signal", "go", "text", "value", "link"),
     ]
     assert events_of(tables) == returned

@@ -366,7 +366,7 @@ async def test_signals_wait_and_are_received_once_in_order() -> None:
 
 @pytest.mark.parametrize("names", ["abab", "baba", "bbaa"])
 @simulated
-async def test_signals_keep_their_order_only_within_one_name(names: str) -> None:
+async def test_signals_of_several_names_keep_their_order_in_races(names: str) -> None:
     either = race(free_wait_for_signal("a"), free_wait_for_signal("b"))
     main = as_main(free_sleep(10).then(gather([either] * 4, concurrency=1)))
     sent = [(name, number) for number, name in enumerate(names)]
@@ -374,7 +374,7 @@ async def test_signals_keep_their_order_only_within_one_name(names: str) -> None
         await durable.start(main(), id="r")
         for name, number in sent:
             await durable.signal("r", name, (name, number))
-        assert await durable.result("r") == sorted(sent)
+        assert await durable.result("r") == sent
 
 
 @pytest.mark.parametrize(("after", "result"), [(58, "Ada"), (60, "late")])

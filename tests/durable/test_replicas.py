@@ -474,14 +474,14 @@ async def test_a_backlog_waits_in_the_inbox_and_arrives_in_order() -> None:
 
 
 @simulated
-async def test_a_signal_of_another_name_does_not_wait_behind_a_backlog() -> None:
+async def test_only_an_awaited_signal_does_not_wait_behind_a_backlog() -> None:
     async with process(collecting) as durable:
         await durable.start(collecting([], 1), id="r")
         for number in range(UNREAD_LIMIT + 2):
             await durable.signal("r", "n", number)
         await durable.signal("r", "stop", "stopped")
         await durable.signal("r", "open")
-        assert await durable.result("r") == ["stopped"]
+        assert await durable.result("r") == [0]
         events = await events_of(durable)
     assert [event.key for event in events].count("n") == UNREAD_LIMIT + 2
 
