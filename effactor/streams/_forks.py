@@ -34,12 +34,14 @@ class Forks:
         fibers: The fibers that are running, or whose result `next` has not returned yet.
         ended: The key and outcome of each finished fiber, in order of completion.
         wake: A callback that the interpreter calls when the next fiber finishes, or None.
+        step_keys: What a durable run needs to give keys to the steps of these programs, or None.
     """
 
     def __init__(self) -> None:
         self.fibers: dict[Hashable, Fiber[Any, Any]] = {}
         self.ended: deque[tuple[Hashable, Exit[Any, Any]]] = deque()
         self.wake: Callable[[], None] | None = None
+        self.step_keys: Any = None
         # A background pull may already have read items that the consumer has not seen, and these
         # must not be acknowledged. So for each pending pull, we keep a function that acknowledges
         # only the earlier items.

@@ -35,6 +35,7 @@ from effactor.coordination import Limit
 from effactor.interpreters import simulate
 from effactor.programs import free_cron, free_run_child, step_key
 from effactor.schedules import exponential, recurs
+from effactor.streams import Stream, stream_of
 from effactor_interpreters.durable.machine.key_numbers import KeyPosition
 
 BACKUPS = SimulatedBackups()
@@ -211,6 +212,47 @@ async def test_a_branch_that_starts_late_does_not_get_the_due_time_of_its_siblin
     with_outage(0)
     await life(gather([free_cron("* * * * *"), LATER], concurrency=1))
     assert key_positions() == {"later": {"0.1.0"}}
+
+
+def sent(label: str) -> Program[str, Any]:
+    return (
+        free_call(send_unreliably, label).retry(PATIENTLY, on=ConnectionError).map(lambda _: label)
+    )
+
+
+def sending(labels: str, concurrency: int = 1) -> Stream[str, Any]:
+    return stream_of(list(labels)).traverse(sent, concurrency=concurrency)
+
+
+STREAMS = {
+    "merge": sending("abc").merge(sending("def")),
+    "zip": sending("abc").zip(sending("def")),
+    "two stages": sending("abcde", 2)
+    .traverse(lambda label: sent(label * 2), concurrency=2)
+    .traverse(lambda label: sent(label * 2)),
+    "flat_map": stream_of(["ab", "cd", "ef"]).flat_map(sending, concurrency=2),
+    "take": sending("ab", 2).take(1),
+}
+
+
+@pytest.mark.parametrize("kind", STREAMS)
+@simulated
+async def test_the_keys_in_a_stream_do_not_depend_on_which_part_is_quicker(kind: str) -> None:
+    lives: list[dict[str, set[str]]] = []
+    for seed in range(6):
+        PROVIDERS[:] = [Provider(Random(seed))]
+        await life(STREAMS[kind].to_list().then(LATER), path=f"{seed}.db")
+        lives.append(key_positions())
+    assert lives == [lives[0]] * len(lives)
+    assert len(set().union(*lives[0].values())) == len(lives[0])
+
+
+@simulated
+async def test_the_keys_in_a_stream_of_format_6_are_its_positions() -> None:
+    with_outage(0)
+    with starting_in_format_6():
+        await life(STREAMS["take"].to_list().then(LATER), path="take.db")
+    assert key_positions() == {"a": {"1.0.0"}, "b": {"2.0.0"}, "later": {"4"}}
 
 
 @program

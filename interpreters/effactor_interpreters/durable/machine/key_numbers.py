@@ -17,6 +17,9 @@ A *key position* such as `2.1.4+1@1799118000` consists of:
 A branch begins with the due time of its parent, and passes its own on with its result. A due time
 does not reach other branches, because their keys would then depend on which branch was quicker.
 
+A stream starts its background programs whenever one of its parts is ready. So they do not count in
+the branch that happens to start them: see `StreamKeys`.
+
 Invariants:
 
 * No key position is handed out twice, and no two draws have the same name.
@@ -28,9 +31,13 @@ Invariants:
 from __future__ import annotations
 
 import re
-from typing import Final, NamedTuple, final
+from hashlib import blake2b
+from typing import TYPE_CHECKING, Final, NamedTuple, final
 
 from effactor_interpreters.durable.records.formats import FIRST_FORMAT
+
+if TYPE_CHECKING:
+    from collections.abc import Hashable
 
 PERMIT_SUFFIX: Final = "p"
 """Follows the position in the key of a permit's step, so that no other step has that key.
@@ -39,6 +46,15 @@ Each attempt needs a ticket of its own. No other service sees a ticket, so it ma
 """
 
 _LAST_PART: Final = re.compile(r"([0-9]+)(?:\+([0-9]+))?(?:@(-?[0-9]+))?")
+_LONGEST_PATH: Final = 200  # a longer path is replaced by its hash
+_PATH_DIGEST_BYTES: Final = 10
+
+
+def path_of_branch(parent: str, index: Hashable) -> str:
+    """Return the path of a branch of the group or fork at the position or key position *parent*."""
+    if len(parent) > _LONGEST_PATH:
+        parent = blake2b(parent.encode(), digest_size=_PATH_DIGEST_BYTES).hexdigest()
+    return f"{parent}.{index}."
 
 
 class KeyPosition(NamedTuple):
@@ -133,10 +149,29 @@ class KeyCounter:
         """Let all further keys of the branch depend on the due time of a `free_cron`."""
         self.due = max(self.due, due)
 
-    def of_branch(self, path: str, due: int) -> KeyCounter:
-        """Create the counter for a branch of a group, or for a fork."""
-        return KeyCounter(self._format, path, due)
+    def of_branch(self, parent: KeyPosition, index: Hashable) -> KeyCounter:
+        """Create the counter for a branch of the group or fork at *parent*."""
+        path = path_of_branch(parent._replace(due=0).text(), index)
+        return KeyCounter(self._format, path, parent.due)
 
     def _move_to(self, number: int) -> None:
         self.number = number
         self._draws.clear()
+
+
+@final
+class StreamKeys:
+    """The counters for the background programs of one stage of a stream, such as a `merge`.
+
+    The stage takes one key position, like a group. Each of its items and each of its sources is a
+    branch of that group, and all pulls from one source continue the same counter.
+    """
+
+    def __init__(self, keys: KeyCounter, key_position: KeyPosition) -> None:
+        self._keys = keys
+        self._key_position = key_position
+        self._of_sources: dict[Hashable, KeyCounter] = {}
+
+    def counter_for(self, name: Hashable, *, is_pull: bool) -> KeyCounter:
+        counter = self._keys.of_branch(self._key_position, name)
+        return self._of_sources.setdefault(name, counter) if is_pull else counter

@@ -13,11 +13,15 @@ own: see `key_numbers`.
 from __future__ import annotations
 
 from functools import partial
-from hashlib import blake2b
 from typing import TYPE_CHECKING, Any, Final, final
 
 from effactor._internal.quoting import class_of
 from effactor.programs._program import Block, FlatMap, Pure
+from effactor_interpreters.durable.machine.key_numbers import (
+    KeyPosition,
+    StreamKeys,
+    path_of_branch,
+)
 from effactor_interpreters.durable.machine.python_cleanup import (
     EarlyCleanup,
     cleanup_step_of_function,
@@ -34,7 +38,8 @@ if TYPE_CHECKING:
     from types import GeneratorType
 
     from effactor.programs._program import Program
-    from effactor_interpreters.durable.machine.key_numbers import KeyCounter, KeyPosition
+    from effactor.streams._forks import StartFork
+    from effactor_interpreters.durable.machine.key_numbers import KeyCounter
     from effactor_interpreters.durable.machine.python_cleanup import RefusedCleanup
     from effactor_interpreters.durable.machine.requests import Requests
     from effactor_interpreters.durable.performing.run_steps import StartRun
@@ -47,9 +52,6 @@ TIMEOUT: Final = "^"
 JITTER: Final = "j"
 RANDOM: Final = "r"
 UUID: Final = "u"
-
-_LONGEST_PATH: Final = 60  # in characters; a longer branch path is replaced by its hash
-_PATH_DIGEST_BYTES: Final = 10
 
 
 @final
@@ -122,21 +124,28 @@ class NumberedBranch:
     def answer_at_once(self, operation: object) -> object:
         return self._owner.answer_at_once(self, operation)
 
-    def group(self, name: str, concurrency: int | None) -> DurableGroup:
+    def group(self, name: str, concurrency: int | None, *, needs_keys: bool) -> DurableGroup:
         entry = self._owner.begin_branches(self, "group", name, concurrency)
-        key_position = self.keys.take(entry.key_position)
+        key_position = KeyPosition.parse(entry.key_position)
+        if needs_keys or self._owner.format == FIRST_FORMAT:
+            self.keys.take(entry.key_position)
         return DurableGroup(entry.concurrency, partial(self._child, entry.position, key_position))
 
-    def fork(self, program: Program[Any, Any, Any]) -> NumberedBranch:
+    def fork(self, program: Program[Any, Any, Any], of_stream: StartFork | None) -> NumberedBranch:
         entry = self._owner.begin_branches(self, "fork", "fork", None)
-        return self._child(entry.position, self.keys.take(entry.key_position), 0, program)
+        if of_stream is None or self._owner.format == FIRST_FORMAT:
+            return self._child(entry.position, self.keys.take(entry.key_position), 0, program)
+        stage = of_stream.forks
+        if stage.step_keys is None:
+            stage.step_keys = StreamKeys(self.keys, self.keys.take(entry.key_position))
+        keys = stage.step_keys.counter_for(of_stream.key, is_pull=of_stream.pulls)
+        return NumberedBranch(self._owner, keys, path_of_branch(entry.position, 0), program)
 
     def _child(
         self, position: str, key_position: KeyPosition, index: int, program: Program[Any, Any, Any]
     ) -> NumberedBranch:
-        key_path = _path_of_branch(key_position._replace(due=0).text(), index)
-        keys = self.keys.of_branch(key_path, key_position.due)
-        return NumberedBranch(self._owner, keys, _path_of_branch(position, index), program)
+        keys = self.keys.of_branch(key_position, index)
+        return NumberedBranch(self._owner, keys, path_of_branch(position, index), program)
 
     def on_outcome_of(self, other: DurableBranch) -> None:
         """Called when this branch gets the outcome of a branch or a fork."""
@@ -178,12 +187,6 @@ class NumberedBranch:
     def on_never_started(self, program: Program[Any, Any, Any]) -> None:
         """Called when this fork is interrupted before it has started to run."""
         self._owner.on_never_started(program)
-
-
-def _path_of_branch(parent: str, index: int) -> str:
-    if len(parent) > _LONGEST_PATH:
-        parent = blake2b(parent.encode(), digest_size=_PATH_DIGEST_BYTES).hexdigest()
-    return f"{parent}.{index}."
 
 
 def may_be_concurrent(earlier: str, later: str, forks: Container[str]) -> bool:
