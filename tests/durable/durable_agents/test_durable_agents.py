@@ -497,6 +497,25 @@ async def test_a_new_run_may_call_a_tool_while_another_has_yet_to_begin() -> Non
     assert list(PROVIDER.paid.values()) == [1, 2, 3]
 
 
+async def test_a_new_run_is_not_stopped_while_an_earlier_run_waits_for_its_semaphore() -> None:
+    async def body(ours: Scripted) -> object:
+        turn = asyncio.Semaphore(1)
+
+        async def in_turn(prompt: str, **options: Any) -> object:
+            async with turn:
+                return (await ours.run(prompt, **options)).output
+
+        runs = [in_turn("Pay."), in_turn("Pay 3.", model=scripted([3]))]
+        order = 1 if PROVIDER.hangs else -1
+        return (await asyncio.gather(*runs[::order]))[::order][0]
+
+    deploy(Agent(TWO, tools=[pay]))
+    Scripted.body = body
+    await suspend()
+    assert await finish() == "[paid 1, paid 2]"
+    assert list(PROVIDER.paid.values()) == [1, 2, 3]
+
+
 async def test_an_unsuitable_release_makes_a_run_stuck_until_it_is_replaced(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

@@ -34,8 +34,9 @@ class Activity(IntEnum):
     """Whether a task may still come to a checkpoint by itself. A higher value is more likely."""
 
     BLOCKED = 0  # it waits for a checkpoint, or for other tasks of its step
-    SYNCHRONIZING = 1  # it waits for a lock, a queue or a group, which usually depend on its step
-    WORKING = 2  # it waits for anything else, such as a timer, a socket or a thread
+    SYNCHRONIZING = 1  # it waits for an event, a queue or a group, which depend on its step
+    ACQUIRING = 2  # it waits for a lock or a semaphore, which the new call's task may hold
+    WORKING = 3  # it waits for anything else, such as a timer, a socket or a thread
 
 
 def activity_of(
@@ -63,6 +64,8 @@ def _activity_of_task(task: Any, tasks: set[object]) -> Activity:
     driver = getattr(task, "driver", None)  # only an actor has one
     coroutine = task.get_coro() if driver is None else driver.steps
     for frame in frames_of(coroutine):
+        if frame.f_code.co_name == "acquire":
+            return Activity.ACQUIRING
         module = frame.f_globals.get("__name__")
         is_wait = module == "asyncio.tasks" and frame.f_code.co_name == "wait"
         if is_wait or module in _MODULES_THAT_SYNCHRONIZE:

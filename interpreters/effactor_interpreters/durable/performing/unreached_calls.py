@@ -19,7 +19,9 @@ checkpoint has succeeded.
 
 Checkpoints are compared only within one scope. Those that `PydanticAgent` makes in the scope of a
 run have no arguments, so the marks of `BegunCalls` check them. The rule above holds for whole runs
-instead: a new run calls no tool while an earlier run that had called that tool is unreached.
+instead: a new run calls no tool while an earlier run that had called that tool is unreached. But
+a correct step may start its runs in any order. So if another task still works, or waits for a lock,
+the new run proceeds at the end of its wait.
 
 Invariants:
 
@@ -55,7 +57,12 @@ if TYPE_CHECKING:
 _POLL_SECONDS: Final = 0.05
 # For how many polls a new call waits after the step has last come to a checkpoint. We count polls,
 # so that a blocked event loop or a paused process does not use up the time.
-_POLLS: Final = {Activity.BLOCKED: 1, Activity.SYNCHRONIZING: 40, Activity.WORKING: 400}
+_POLLS: Final = {
+    Activity.BLOCKED: 1,
+    Activity.SYNCHRONIZING: 40,
+    Activity.ACQUIRING: 40,
+    Activity.WORKING: 400,
+}
 _POLLS_PER_INSPECTION: Final = 10  # an inspection looks at each task of the event loop
 
 
@@ -138,8 +145,12 @@ class UnreachedCalls:
         idle_polls = 0
         try:
             while self._must_wait(new, identity):
-                if idle_polls and await self._waits_in_vain(idle_polls):
-                    await self._stop_unless_resumed(new, identity)
+                activity = await self._activity_if_in_vain(idle_polls)
+                if activity is not None:
+                    if is_agent_run(new) and activity >= Activity.ACQUIRING:
+                        self._records.on_call_begun(new)
+                    else:
+                        await self._stop_unless_resumed(new, identity)
                     continue
                 reached = len(self._execution.reached)
                 await asyncio.sleep(_POLL_SECONDS)
@@ -151,16 +162,18 @@ class UnreachedCalls:
         finally:
             del waiting[task]
 
-    async def _waits_in_vain(self, idle_polls: int) -> bool:
-        if idle_polls > 1 and idle_polls % _POLLS_PER_INSPECTION:
-            return False
+    async def _activity_if_in_vain(self, idle_polls: int) -> Activity | None:
+        """Return what the other tasks do, if the new call has waited long enough for them."""
+        if not idle_polls or (idle_polls > 1 and idle_polls % _POLLS_PER_INSPECTION):
+            return None
+        activity = None
         # Look twice, because a task that has just ended wakes others only in the next iteration.
         for _ in range(2):
             activity = activity_of(self._execution, self._records.task, self._expected.waiting)
             if idle_polls < _POLLS[activity]:
-                return False
+                return None
             await asyncio.sleep(0)
-        return True
+        return activity
 
     def _has_outlived_attempt(self) -> bool:
         """Return whether the attempt of this task has failed, so that the next makes its calls."""
