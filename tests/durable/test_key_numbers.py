@@ -6,12 +6,13 @@ import asyncio
 from contextlib import nullcontext, suppress
 from random import Random
 from typing import Any, NamedTuple
+from unittest.mock import patch
 
 import pytest
 from durable.restored_shop import SimulatedBackups
 from effort import seeds
 from format_6 import starting_in_format_6
-from lives import Book, Note, life, outsider, process, simulated
+from lives import Book, Knock, Note, as_main, life, outsider, process, simulated
 
 from effactor import (
     ActorSystem,
@@ -32,11 +33,13 @@ from effactor import (
     virtual,
 )
 from effactor.coordination import Limit
+from effactor.errors import RunStuck
 from effactor.interpreters import simulate
 from effactor.programs import free_cron, free_run_child, step_key
 from effactor.schedules import exponential, recurs
 from effactor.streams import Stream, stream_of
 from effactor_interpreters.durable.machine.key_numbers import KeyPosition
+from effactor_interpreters.durable.machine.requests import Requests
 
 BACKUPS = SimulatedBackups()
 ONE_AT_A_TIME = Limit("one at a time", 1)
@@ -278,6 +281,50 @@ async def test_an_ask_gets_a_new_key_after_each_rejected_reply_and_later_keys_st
     third = ask.bind(lambda notes: pure(None) if notes == 3 else fail("too few"))
     await life(third.retry(5).then(LATER))
     assert key_positions() == {"later": {"1"}}
+
+
+@pytest.mark.parametrize(("is_old", "keys"), [(False, "1 1+1 1+2"), (True, "1 1+2 2")])
+@simulated
+async def test_resume_and_retry_each_give_a_rejected_ask_a_new_key(is_old: bool, keys: str) -> None:
+    def judge(error: BaseException) -> Program[None, Exception]:
+        return fail(ValueError() if error.args == (1,) else KeyError())
+
+    ask = free_ask(virtual(Book, "b"), Knock()).lash(judge).retry(1, on=ValueError)
+    main = as_main(free_sleep(1).ensure(ask))
+
+    @program
+    def note() -> Do[int, Any]:
+        return (yield from free_ask(virtual(Book, "b"), Note("x")))
+
+    spy = patch.object(Requests, "_key_of", autospec=True, side_effect=Requests._key_of)
+    with starting_in_format_6() if is_old else nullcontext(), spy as key_of:
+        async with process(main, note) as durable:
+            with pytest.raises(RunStuck):
+                await durable.run(main(), id="r")
+            await durable.run(note(), id="note")
+            await durable.resume("r")
+            with pytest.raises(RunStuck):
+                await durable.result("r")
+    assert {call.args[1] for call in key_of.call_args_list} == {"0", *keys.split()}
+
+
+@simulated
+async def test_a_jitter_is_an_ordinary_draw_in_format_6() -> None:
+    with_outage(1)
+    with starting_in_format_6(), patch.object(Requests, "_draw", return_value=0) as draw:
+        await life(sent("retried").then(free_random()))
+    assert {call.args[0] for call in draw.call_args_list} == {"1r0", "2r0"}
+
+
+@simulated
+async def test_a_wait_for_a_permit_that_times_out_changes_no_later_key() -> None:
+    with_outage(0)
+    main = as_main(ONE_AT_A_TIME.with_permit(RETRIED).timeout(2).exit().then(LATER))
+    async with process(main, rival) as durable:
+        await durable.start(rival(60), id="rival")
+        await asyncio.sleep(10)
+        await durable.run(main(), id="r")
+    assert key_positions() == {"later": {"2"}}
 
 
 @program

@@ -110,10 +110,11 @@ async def test_a_backlog_that_nobody_reads_does_not_hold_up_a_race(engine: Engin
         assert await durable.result(engine.id) == "b"
 
 
+@pytest.mark.parametrize("older", [1, UNREAD_LIMIT + 1])
 @simulated
-async def test_in_a_run_of_format_6_the_first_branch_wins() -> None:
+async def test_in_a_run_of_format_6_the_first_branch_wins(older: int) -> None:
     with starting_in_format_6():
-        assert await result_after("ba", race(named("a"), named("b"))) == "a"
+        assert await result_after("b" * older + "a", race(named("a"), named("b"))) == "a"
 
 
 @simulated

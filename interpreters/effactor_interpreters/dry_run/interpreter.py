@@ -53,7 +53,8 @@ def dry_run(
     similar decorators, the zero value is wrapped in the decorator's container, as in `Success(0)`.
     Only `free_sleep` advances the time, which starts at 2000-01-01. Random numbers are 0.5, and
     UUIDs count from 1. A signal that has neither an answer nor a type never comes, so a timeout
-    around it fires. The same holds for an answer that does not fit the type.
+    around it fires. The same holds for an answer that does not fit the type. Answers have no
+    time of arrival, so in a `race` of signals, the first branch that has an answer wins.
 
     Every actor exists until the program stops it or its parent, in any mode. From then on its
     *answers* are not used: an ask fails with `ActorStopped`, a lookup fails with `ActorNotFound`,

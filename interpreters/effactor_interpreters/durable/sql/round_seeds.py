@@ -27,9 +27,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, NamedTuple, TypeAlias
 
 from effactor_interpreters.durable.records.damage import readable
-from effactor_interpreters.durable.records.seeds import (
-    seed_of_further_round,
-)
+from effactor_interpreters.durable.records.seeds import seed_of_further_round
 from effactor_interpreters.durable.records.signal_seeds import SignalSeed, seed_in, with_seed
 from effactor_interpreters.durable.sql import inbox
 
