@@ -9,7 +9,7 @@ import pytest
 from durable.every_engine import on_every_engine
 from format_6 import starting_in_format_6
 from lives import as_main, outsider, process, simulated
-from signal_races import RACES, Job, jobs_until_stop, named
+from signal_races import ACTIONS, RACES, RIVALS, Job, jobs_until_stop, named
 
 from effactor import Do, free_call, free_sleep, free_wait_for_signal, gather, program, race
 from effactor.programs import Again
@@ -65,6 +65,19 @@ async def test_the_oldest_signal_wins_whatever_the_branches_look_like(kind: str)
             for name in signals:
                 await durable.signal("r", name)
             assert await durable.result("r") == signals.replace("x", "")
+
+
+@pytest.mark.parametrize("kind", RIVALS)
+@pytest.mark.parametrize("keeps_waiting", [False, True])
+@simulated
+async def test_an_older_signal_of_another_name_lets_no_later_branch_act(
+    kind: str, keeps_waiting: bool
+) -> None:
+    ACTIONS.clear()
+    wait = named("cancel").then(named("absent")) if keeps_waiting else named("cancel")
+    winner = await result_after(["other", "cancel"], race(wait, RIVALS[kind]))
+    assert winner == ("acted" if keeps_waiting else "cancel")
+    assert keeps_waiting or ACTIONS == []
 
 
 @simulated

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from signal_races import RACES, jobs_until_stop, named
+from signal_races import ACTIONS, RACES, RIVALS, jobs_until_stop, named
 
 from effactor import Do, free_call, free_wait_for_signal, gather, program, pure, race
 from effactor.interpreters import explore
@@ -62,6 +62,27 @@ async def test_the_oldest_signal_wins_before_a_later_branch_starts(system: Actor
     await system.signal("other")
     assert await system.run_free(race(named("cancel"), free_call(charges.append, 5))) == "cancel"
     assert charges == []
+
+
+@pytest.mark.parametrize("kind", RIVALS)
+async def test_an_older_signal_of_another_name_lets_no_later_branch_act(
+    system: ActorSystem, kind: str
+) -> None:
+    ACTIONS.clear()
+    for name in "other", "cancel", "cancel":
+        await system.signal(name)
+    assert await system.run_free(race(named("cancel"), RIVALS[kind])) == "cancel"
+    assert ACTIONS == []
+    keeps_waiting = named("cancel").then(named("absent"))
+    assert await system.run_free(race(keeps_waiting, RIVALS[kind])) == "acted"
+
+
+async def test_a_nested_race_with_a_ready_loser_ends_before_a_later_signal_wins(
+    system: ActorSystem,
+) -> None:
+    for name in "other", "b", "a":
+        await system.signal(name)
+    assert await system.run_free(race(named("a"), race(named("b"), pure("none")))) == "b"
 
 
 async def test_a_branch_that_never_waits_does_not_hold_a_signal_back(system: ActorSystem) -> None:

@@ -4,7 +4,19 @@ from __future__ import annotations
 
 from typing import Any, Final, TypeAlias
 
-from effactor import Do, Program, free_now, free_wait_for_signal, gather, program, race
+from effactor import (
+    Do,
+    Program,
+    bracket,
+    fail,
+    free_call,
+    free_now,
+    free_wait_for_signal,
+    gather,
+    program,
+    pure,
+    race,
+)
 from effactor.programs import at_least, first_success, never
 
 Job: TypeAlias = Program[Any, Any] | None
@@ -34,10 +46,37 @@ RACES: Final[dict[str, Program[str, Any]]] = {
     "do-blocks": race(_in_block("a"), _in_block("b")),
     "timeouts of zero": race(named("a").timeout(0), named("b").timeout(0)),
     "one name twice": race(named("a"), named("a"), named("b")),
+    "a nested loser": race(named("a"), race(named("b"), named("absent"))),
+    "a loser that ends": race(named("a"), first_success(named("b"), fail("lost"))),
     "first_success": first_success(named("a"), named("b")),
     "at_least": at_least(1, named("a"), named("b")).map(lambda quorum: quorum.succeeded[0]),
 }
 """Each races the signals "a" and "b", and returns the name of the winner."""
+
+
+ACTIONS: Final[list[str]] = []
+
+
+async def act(text: str) -> str:
+    ACTIONS.append(text)
+    return text
+
+
+@program
+def _acts_in_block() -> Do[str]:
+    yield from free_now()
+    return (yield from free_call(act, "acted"))
+
+
+RIVALS: Final[dict[str, Program[str, Any]]] = {
+    "call": free_call(act, "acted"),
+    "do-block": _acts_in_block(),
+    "pure": pure("acted"),
+    "failure": fail("acted").attempt().map(lambda result: result.failure()),
+    "nested": race(named("absent"), gather([_acts_in_block().timeout(500)]).map("".join)),
+    "bracket": bracket(free_call(act, "acted"), pure, lambda _: free_call(act, "released")),
+}
+"""Each returns "acted" without a signal, and must not act if a signal has decided its race."""
 
 
 @program

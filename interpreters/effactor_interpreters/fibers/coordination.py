@@ -37,6 +37,7 @@ from effactor_interpreters.fibers.exception_notes import LOG
 from effactor_interpreters.fibers.limits import Limits
 from effactor_interpreters.fibers.outcomes import Marker, OperationFailed
 from effactor_interpreters.fibers.parallel import outermost_race
+from effactor_interpreters.fibers.paused_branches import resume_branches_around
 from effactor_interpreters.fibers.signal_order import HeldSignal, SignalOrder
 from effactor_interpreters.fibers.signal_types import check_signal_type, convert_signal_value
 
@@ -281,6 +282,7 @@ def receive_signal(operation: Signal[Any], fiber: Fiber) -> Any:
         race = outermost_race(fiber)
         if race is None:
             return None
+        resume_branches_around(fiber)
         if race.signal_order is None:
             race.signal_order = SignalOrder(race)
         is_oldest = not fiber.owner.coordination.has_signal_before(entry.serial)

@@ -3,15 +3,15 @@
 The branches of a race start one after the other, and need several turns to end. So a signal that a
 wait finds at once could overtake an older signal for which another branch is about to wait. We hold
 such a signal back until every branch waits, and then hand out the held signals, the oldest first.
-A loser is interrupted before its signal is handed out, and leaves it for the next wait.
+A loser is interrupted before its signal is handed out, and leaves it for the next wait. The later
+branches do not act meanwhile: see `paused_branches`.
 
 Durable runs have the same rule, in `durable.machine.requests`.
 
 Rejected:
 
 * Reading the names of the signals from the branches' programs. A do-block does not show them.
-* Holding back each signal. In `race(wait_for_cancel, charge)`, the charge would then start although
-  the cancellation has arrived.
+* Holding back each signal. The oldest of all signals needs no look at the other branches.
 """
 
 from __future__ import annotations
@@ -23,6 +23,7 @@ from typing import TYPE_CHECKING, Final, final
 from effactor.programs._program import Pure
 from effactor_interpreters.fibers.ancestry import ancestors
 from effactor_interpreters.fibers.frames import branches_of
+from effactor_interpreters.fibers.paused_branches import PausedBranch, pause_later_branches
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -73,6 +74,8 @@ class SignalOrder:
     def __init__(self, race: BranchGroup) -> None:
         self._race = race
         self._held: list[HeldSignal] = []  # a heap
+        self._paused: list[PausedBranch] = []
+        self._is_releasing = False
         self._last_receiver: Fiber | None = None
         self._turns = 0
 
@@ -84,9 +87,11 @@ class SignalOrder:
         return True
 
     def hold(self, signal: HeldSignal) -> None:
-        if not self._held:
+        if not self._is_releasing:
+            self._is_releasing = True
             self._release_after_ready_fibers()
         heappush(self._held, signal)
+        self._paused += pause_later_branches(signal.fiber)
 
     def _release_after_ready_fibers(self) -> None:
         # The fibers of one owner take their turns in order, also in the simulator.
@@ -98,13 +103,16 @@ class SignalOrder:
         self._turns += 1
         if self._turns >= _MAX_TURNS or not _has_ready_fiber(self._race.branches()):
             self._turns = 0
+            while self._paused and not self._held:
+                self._paused.pop(0).resume()
             while self._held:
                 signal = heappop(self._held)
                 if signal.fiber.pending is signal:  # otherwise the fiber was interrupted
                     self._last_receiver = signal.fiber
                     signal.release()
                     break
-        if self._held:
+        self._is_releasing = bool(self._held or self._paused)
+        if self._is_releasing:
             self._release_after_ready_fibers()
 
 

@@ -79,6 +79,11 @@ from effactor_interpreters.fibers.coordination import WRONG_SIGNAL_TYPE
 from effactor_interpreters.fibers.discarded_programs import text_of_program
 from effactor_interpreters.fibers.outcomes import SUSPENDED, WorkflowRefused
 from effactor_interpreters.fibers.parallel import outermost_race
+from effactor_interpreters.fibers.paused_branches import (
+    PausedBranch,
+    pause_later_branches,
+    resume_branches_around,
+)
 from effactor_interpreters.fibers.signal_order import may_win_first
 from effactor_interpreters.fibers.signal_types import check_signal_type
 from effactor_interpreters.runtime.system.operations import log_line
@@ -185,6 +190,7 @@ class Requests:
         # The signals that the program has not received yet, by signal name.
         self._unread: dict[str, deque[JournalEvent]] = {}
         self._has_deferred = False  # whether a wait may have left a signal to `deliver_deferred`
+        self._paused_branches: list[PausedBranch] = []
         # For each race, the fiber that has last got a signal since all branches waited.
         self._last_receivers: dict[BranchGroup, Fiber] = {}
         self._signal_values = SignalValues(run.run, recorder, programs.values)
@@ -417,8 +423,11 @@ class Requests:
 
     def _deliver_to_new_wait(self, name: str, fiber: Fiber) -> None:
         while name in self._unread:
+            if self._paused_branches and not is_reserved(name):
+                resume_branches_around(fiber)
             if self._must_defer(name, fiber):
                 self._has_deferred = True
+                self._paused_branches += pause_later_branches(fiber)
                 return
             if self._deliver_next(name):
                 return
@@ -455,6 +464,15 @@ class Requests:
         if awaited:
             self._deliver_next(min(awaited).key)
         return bool(awaited)
+
+    @property
+    def has_paused_branches(self) -> bool:
+        return bool(self._paused_branches)
+
+    def resume_branches(self) -> None:
+        """Resume the branches that deferred waits have paused, once those have their signals."""
+        while self._paused_branches:
+            self._paused_branches.pop(0).resume()
 
     def _deliver_next(self, name: str) -> bool:
         """Offer the oldest signal of *name* to its oldest waiter. Return False to offer another."""

@@ -660,8 +660,7 @@ class Machine:
                 self._recorder.start(self.event)
                 self._set_time()
                 self._take(self.event)
-                while self._problem is None and self._requests.deliver_deferred():
-                    pass
+                self._decide_races()
                 self._recorder.found.has_ended = self.outcome is not None and not had_ended
                 self._check_reaction()
         except Undecodable as error:
@@ -672,6 +671,15 @@ class Machine:
         finally:
             on_build.reset(watching)
             current_scope.reset(no_key)
+
+    def _decide_races(self) -> None:
+        """Hand out the signals that waits have deferred, and then resume the paused branches."""
+        while self._problem is None and self._stepping is not None:
+            if self._requests.deliver_deferred():
+                continue
+            if not self._requests.has_paused_branches:
+                return
+            self._stepping._continue_after(self._requests.resume_branches)
 
     def _set_time(self) -> None:
         reaction = self._recorder.found

@@ -63,9 +63,10 @@ def _activity_of_task(task: Any, tasks: set[object]) -> Activity:
         return Activity.BLOCKED
     driver = getattr(task, "driver", None)  # only an actor has one
     coroutine = task.get_coro() if driver is None else driver.steps
-    for frame in frames_of(coroutine):
-        if frame.f_code.co_name == "acquire":
-            return Activity.ACQUIRING
+    frames = list(frames_of(coroutine))
+    if any(frame.f_code.co_name == "acquire" for frame in frames):
+        return Activity.ACQUIRING
+    for frame in frames:
         module = frame.f_globals.get("__name__")
         is_wait = module == "asyncio.tasks" and frame.f_code.co_name == "wait"
         if is_wait or module in _MODULES_THAT_SYNCHRONIZE:
