@@ -316,7 +316,8 @@ def test_a_start_and_a_signal_exist_exactly_if_the_transaction_commits(
         assert client.runs() == []
         connection.commit()
         assert [run.id for run in client.runs()] == ["100%"]
-    assert postgres_server.sql("SELECT body FROM effactor_inbox", postgres_url) == ['"%s $1"']
+    signals = "SELECT body FROM effactor_inbox WHERE kind = 'signal'"
+    assert postgres_server.sql(signals, postgres_url) == ['"%s $1"']
 
 
 def test_a_signal_begins_a_round_with_or_without_a_connection(

@@ -278,7 +278,7 @@ async def test_a_signal_that_is_sent_twice_at_once_counts_once_for_its_key(table
     deliver = partial(inbox.deliver, signal("go"), "key", NOW)
     repetition = await tables.write_during(deliver(), deliver())
     assert repetition.is_stored
-    assert await tables.value("SELECT count(*) FROM effactor_inbox") == 1
+    assert await tables.value("SELECT count(*) FROM effactor_inbox WHERE kind = 'signal'") == 1
 
 
 # ---------------------------------------------------------------- stuck runs

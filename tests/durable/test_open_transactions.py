@@ -26,6 +26,7 @@ from effactor import Do, free_wait_for_signal, program, pure
 from effactor.cli._run_databases import run_on_database
 from effactor.coordination import Limit
 from effactor.durable import Durable, ui
+from effactor.errors import RunStuck
 from effactor.programs import free_start
 from effactor_interpreters.durable.interpreter import listed_status
 from effactor_interpreters.durable.sql import admission, admitter
@@ -575,7 +576,8 @@ async def test_a_committed_start_goes_before_that_of_a_workflow(service: Service
     async with service.transaction() as connection:
         await service.web.start(echo("committed"), id="r", connection=connection)
     await service.web.signal("parent", "go", start=starter())
-    await service.result("parent")
+    with pytest.raises(RunStuck, match="the id 'r' belongs to another workflow"):
+        await service.result("parent")
     assert (await service.web.status("r")).program == "echo('committed')"
 
 

@@ -306,6 +306,7 @@ async def test_a_lone_message_takes_two_calls_of_the_store(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     async with replicas(1, str(tmp_path / "shop.db")) as [system]:
+        await system.ask(ADA, read)  # the first start of a class also stores its service
         database = store_of(system).database
         unflushed = Mock(wraps=database.write_unflushed)
         flushed = Mock(wraps=database.write)

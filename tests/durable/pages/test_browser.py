@@ -137,7 +137,8 @@ def test_a_double_click_sends_one_signal(page: Page, site: Site) -> None:
     page.get_by_label("Value, as JSON").fill('{"by": "ada"}')
     page.get_by_text("Send the signal").dblclick()
     page.get_by_text("is not taken yet").wait_for()
-    assert site.select("SELECT body FROM inbox WHERE run = 'export/10'") == [('{"by":"ada"}',)]
+    signals = "SELECT body FROM inbox WHERE run = 'export/10' AND kind = 'signal'"
+    assert site.select(signals) == [('{"by":"ada"}',)]
 
 
 def test_the_styles_of_a_run_in_a_notebook_reach_nothing_else(browser: Browser, site: Site) -> None:

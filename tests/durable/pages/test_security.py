@@ -276,9 +276,7 @@ async def test_a_pattern_may_span_a_field_and_its_value(where: str) -> None:
 async def test_a_text_is_redacted_before_it_is_shortened(durable: Durable) -> None:
     await durable.start(approval(steps=0), id="a")
     for width in (100, 4_000):  # of a row, and of a value
-        await durable.signal("a", "other", "." * (width - 12) + SECRET)
-    await durable.signal("a", "approved")
-    await durable.signal("a", "approved")
+        await durable.signal("a", "approved", "." * (width - 12) + SECRET)
     await durable.result("a")
     async with mounted(durable, redact=r"\d{16}") as web:
         page = await web.get("run?id=a&open=2")
