@@ -103,7 +103,7 @@ class Bill(Message[None]):
 
 @dataclass(frozen=True)
 class Accept(Message[str]):
-    """Pass a bill on without charging. The reply is the invoice that the id has first had."""
+    """Pass a bill on without charging. The reply is its invoice."""
 
     bill: Bill
 
@@ -395,5 +395,7 @@ class Shop:
         else:
             with suppress(RuntimeError):  # its last tell is not delivered yet
                 await system.delete_state(clerk)
-        first = await clerk.ask(Accept(bill), options=SendOptions(id="reused"))
-        return bill if first == bill.invoice else None
+        with suppress(ValueError):  # the actor still knows the id
+            assert await clerk.ask(Accept(bill), options=SendOptions(id="reused")) == bill.invoice
+            return bill
+        return None
