@@ -62,10 +62,15 @@ def check_once() -> None:
     address = _project.address_of_runs()
     if address in _checked_addresses or not _may_be_shared():
         return
+    connection = default_connection()
+    was_closed = connection.connection is None
     try:
         deployments = _read()
     except db.OperationalError as error:
         raise StoreFailed("Django's default database", str(error)) from error
+    finally:
+        if was_closed:
+            connection.close()  # a worker's threads may need each connection of Django's pool
     _refuse_other_owner(deployments)
     _refuse_unknown_owner(deployments)
     _checked_addresses.add(address)

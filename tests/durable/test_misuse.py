@@ -124,10 +124,10 @@ async def test_entering_resumes_the_runs_after_leaving_was_cancelled() -> None:
 
 @pytest.mark.search
 @simulated
-async def test_a_second_durable_does_not_move_the_actors_of_an_open_one() -> None:
+async def test_a_second_durable_does_not_move_the_actors_of_a_system_with_a_store() -> None:
     main = as_main(free_ask(BOOK, Note("a")))
     for count in (1, 2):
-        async with ActorSystem() as system:
+        async with ActorSystem(store="shop.db") as system:
             first = Durable(system, "shop.db", [main], actors=[Book])
             second = Durable(system, f"other-{count}.db", [])
             async with first, second:
