@@ -111,11 +111,11 @@ def rounds(run: str, count: int) -> Do[list[int], Any]:
 _start_run = OpenDurable.start
 
 
-async def _announce_and_start(durable: OpenDurable, run: str, encoded: list[str]) -> None:
+async def _announce_and_start(durable: OpenDurable, run: str, *call: Any) -> None:
     round_ = int(run.rpartition("/")[2]) - 1
     if round_ % 2 == 1:
         await announce(round_)
-    await _start_run(durable, run, encoded)
+    await _start_run(durable, run, *call)
 
 
 @contextmanager
