@@ -72,7 +72,7 @@ class Digester:
     def __init__(
         self, vocabulary: Vocabulary, *, keeps_defaults: bool = False, names_owners: bool = False
     ) -> None:
-        self.has_methods = False
+        self.has_methods: bool = False
         self.uncovered: list[str] = []
         self.defaulted: set[str] = set()
         self.varying: list[str] = []
