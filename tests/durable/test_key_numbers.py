@@ -234,7 +234,10 @@ STREAMS = {
     .traverse(lambda label: sent(label * 2), concurrency=2)
     .traverse(lambda label: sent(label * 2)),
     "flat_map": stream_of(["ab", "cd", "ef"]).flat_map(sending, concurrency=2),
-    "take": sending("ab", 2).take(1),
+    # The sleep lets "b" begin before the stream ends.
+    "take": stream_of(["a", "b"])
+    .traverse(lambda label: sent(label).tap(lambda _: free_sleep(1)), concurrency=2)
+    .take(1),
 }
 
 
@@ -256,6 +259,17 @@ async def test_the_keys_in_a_stream_of_format_6_are_its_positions() -> None:
     with starting_in_format_6():
         await life(STREAMS["take"].to_list().then(LATER), path="take.db")
     assert key_positions() == {"a": {"1.0.0"}, "b": {"2.0.0"}, "later": {"4"}}
+
+
+@simulated
+async def test_a_deep_branch_has_the_key_that_format_6_has_stored() -> None:
+    with_outage(0)
+    deep: Program[Any, Any] = LATER
+    for _ in range(20):
+        deep = gather([deep])
+    with starting_in_format_6():
+        await life(deep)
+    assert key_positions() == {"later": {"a7b4fc2e55fec73a5659.0.0.0.0.0.0.0.0.0.0"}}
 
 
 @program

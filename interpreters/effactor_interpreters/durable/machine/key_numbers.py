@@ -46,7 +46,7 @@ Each attempt needs a ticket of its own. No other service sees a ticket, so it ma
 """
 
 _LAST_PART: Final = re.compile(r"([0-9]+)(?:\+([0-9]+))?(?:@(-?[0-9]+))?")
-_LONGEST_PATH: Final = 200  # a longer path is replaced by its hash
+_LONGEST_PATH: Final = 60  # a longer path is replaced by its hash; this is a file format
 _PATH_DIGEST_BYTES: Final = 10
 
 
