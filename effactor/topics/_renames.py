@@ -53,12 +53,14 @@ class StoredField(NamedTuple):
         has_data: False if the field can be dropped without a loss, as if it has its default.
         read: Decodes its value.
         is_converted: Whether a function has computed its value, so that no stored data has it.
+        may_have_default: True if the format cannot tell whether a former field had its default.
     """
 
     origin: str
     has_data: bool
     read: Callable[[], object]
     is_converted: bool = False
+    may_have_default: bool = False
 
 
 class RefusedChange(ValueError):
@@ -218,11 +220,12 @@ class FieldChanges:
             )
         former = fields[entry.former]
         # While a class has both fields, new objects leave the former one at its default.
+        may_be_unused = former.may_have_default or not former.has_data
         for name in values:
-            if not former.has_data and name in given.unread and fields[name].has_data:
+            if may_be_unused and name in given.unread and fields[name].has_data:
                 raise RefusedChange(
                     f"{function} would overwrite the value of {name!r}, although {entry.former!r} "
-                    f"is unused; let it read old.get({name!r}), and decide"
+                    f"may be unused; let it read old.get({name!r}), and decide"
                 )
         return {name: _computed(former.origin, value) for name, value in values.items()}
 

@@ -121,8 +121,23 @@ def test_of_two_names_the_one_with_data_wins(medium: Any, value: str) -> None:
 def test_a_rename_is_refused_if_both_names_hold_data_and_a_function_decides(medium: Any) -> None:
     with pytest.raises(Undecodable, match="values for both 'owner' and 'buyer'"):
         after_deploy(medium, BOTH, "Order('ada', 'bob')", ONLY_BUYER, TO_BUYER)
-    deciding = {"depot.Order.owner": lambda old: {"buyer": old["owner"]}}
+    deciding = {"depot.Order.owner": lambda old: {"buyer": min(old["owner"], old["buyer"])}}
     assert after_deploy(medium, BOTH, "Order('ada', 'bob')", ONLY_BUYER, deciding).buyer == "ada"
+
+
+def test_in_a_store_a_former_field_with_data_may_replace_the_new_one_unread() -> None:
+    blind = {"depot.Order.owner": lambda old: {"buyer": old["owner"]}}
+    assert after_deploy(InStore(), BOTH, "Order('ada', 'bob')", ONLY_BUYER, blind).buyer == "ada"
+
+
+@pytest.mark.parametrize(
+    "former", ["int = 0", "bool = False", "float = 0.0", "Decimal = Decimal(0)", "int = 1"]
+)
+def test_no_default_of_a_former_field_overwrites_the_new_field(medium: Any, former: str) -> None:
+    both = order(f"euros: {former}", "cents: int = 0")
+    renames = {"depot.Order.euros": lambda old: {"cents": 100 * int(old["euros"])}}
+    with pytest.raises(Undecodable, match="would overwrite the value of 'cents'"):
+        after_deploy(medium, both, "Order(cents=500)", order("cents: int = 0"), renames)
 
 
 def test_a_function_does_not_overwrite_data_with_an_unused_former_field(medium: Any) -> None:

@@ -3,6 +3,7 @@
 Plain JSON says less than a store does:
 
 * It does not mark defaults. So a field counts as unused if it is empty, or has today's default.
+  A former field may have had any default, so no function may blindly replace another field's data.
 * It has no types. So a function gets a former field as JSON data. What it returns must have the
   type of the new field: were we to read it as JSON, `100 * "5"` would pass as a `Decimal`.
 * Its keys need not be the names of the fields, and a class does not know its former keys. So we
@@ -119,7 +120,7 @@ class FormerKeys:
     def _stored(self, name: str, data: Data) -> StoredField:
         has_data = data not in _EMPTY
         if name not in self._by_name:
-            return StoredField(name, has_data, partial(with_floats, data))
+            return StoredField(name, has_data, partial(with_floats, data), may_have_default=True)
         shape = self._by_name[name].shape
         if has_data and self._defaults[name] is not NO_DEFAULT:
             with suppress(*MISMATCH_ERRORS):  # a default need not have the type of its field
