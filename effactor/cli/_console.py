@@ -165,6 +165,19 @@ def document(content: str) -> None:
     print_program_result(content)
 
 
+def print_result(data: object, *lines: str, as_json: bool) -> None:
+    """Print *data* as JSON if *as_json* is true. Otherwise print *lines*.
+
+    The lines are truncated, and their control characters are replaced.
+    """
+    from effactor_interpreters.durable.records.plain_json import plain_json
+
+    if as_json:
+        document(json.dumps(plain_json(data)))
+    else:
+        document("\n".join(one_line(line, MAX_LINE_WIDTH) for line in lines))
+
+
 def print_dead_letters(rows: list[dict[str, Any]], template: str, *, as_json: bool) -> None:
     """Print dead letters as JSON, or one on each line, with its fields filled into *template*."""
     if as_json:
@@ -193,6 +206,9 @@ def error(lines: str) -> None:
 
 
 json_option: Final = click.option("--json", "as_json", is_flag=True, help="Print JSON.")
+JSON_OPTION: Final = click.Option(
+    ["--json", "as_json"], is_flag=True, help="Print the result as JSON."
+)
 
 
 class _PrintableFormatter(logging.Formatter):

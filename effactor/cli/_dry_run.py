@@ -4,12 +4,11 @@ from __future__ import annotations
 
 import inspect
 from collections.abc import Mapping
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import click
 
 import effactor.cli._console as console
-from effactor import interpreters
 from effactor._internal.quoting import quoted
 from effactor.cli._console import (
     FAILURE,
@@ -18,12 +17,12 @@ from effactor.cli._console import (
 )
 from effactor.cli._run import Runnable, parameters_of
 from effactor.cli._targets import load
-from effactor.cli._tracebacks import users_traceback
-from effactor.errors import Livelock, MissingAnswer
 from effactor.programs._exits import Died
 from effactor.programs._program import Program
 from effactor.programs._structure import is_program
-from effactor.traces._trace import Trace
+
+if TYPE_CHECKING:
+    from effactor.traces._trace import Trace
 
 
 @click.command("dry-run")
@@ -52,6 +51,9 @@ def dry_run(target: str, format_name: str, answers: str | None) -> int:
 
     Exit status 1 means that the program raised an exception or did not end.
     """  # noqa: D301 - \b is click's mark for lines to keep
+    from effactor.cli._tracebacks import users_traceback
+    from effactor.errors import Livelock
+
     runnable = load(target)
     stubs = None
     if answers is not None:
@@ -88,6 +90,9 @@ def _program_of(target: str, runnable: Runnable) -> Program[Any, Any, Any]:
 
 
 def _trace_of(program: Program[Any, Any, Any], stubs: Mapping[Any, Any] | None) -> Trace:
+    from effactor import interpreters
+    from effactor.errors import MissingAnswer
+
     try:
         return interpreters.dry_run(program, answers=stubs)
     except MissingAnswer as error:

@@ -3,25 +3,13 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 
 import click
 
 import effactor.cli._console as console
-from effactor._internal.typevars import A
 from effactor.cli._console import FAILURE, SUCCESS, WrongInput
-from effactor.cli._targets import load_module
-from effactor.flow import BadFlow, to_mermaid
-from effactor.flow._serialization.json_yaml import (
-    MAX_DOCUMENT_SIZE,
-    check_text,
-    from_json,
-    from_yaml,
-)
-from effactor.flow._serialization.names import Registry
-from effactor.flow._serialization.schema import schema
 
 _FILE = click.argument("file", type=click.Path(exists=True, dir_okay=False, path_type=Path))
 _REGISTRY = click.option(
@@ -66,9 +54,13 @@ def validate(file: Path, modules: tuple[str, ...], *, as_json: bool) -> int:
 
     The flow does not run. Exit status 1 means that the flow has an error.
     """
-    check = partial(check_text, is_json=_is_json(file))
+    from effactor.cli._flow_files import is_json, read_file
+    from effactor.flow import BadFlow
+    from effactor.flow._serialization.json_yaml import check_text
+
+    check = partial(check_text, is_json=is_json(file))
     try:
-        problems = [str(problem) for problem in _read(file, modules, check)]
+        problems = [str(problem) for problem in read_file(file, modules, check)]
     except BadFlow as error:
         problems = list(error.problems)
     if as_json:
@@ -85,9 +77,13 @@ def validate(file: Path, modules: tuple[str, ...], *, as_json: bool) -> int:
 @_REGISTRY
 def draw(file: Path, modules: tuple[str, ...]) -> None:
     """Draw a flow as a Mermaid diagram."""
-    read = from_json if _is_json(file) else from_yaml
+    from effactor.cli._flow_files import is_json, read_file
+    from effactor.flow import BadFlow, to_mermaid
+    from effactor.flow._serialization.json_yaml import from_json, from_yaml
+
+    read = from_json if is_json(file) else from_yaml
     try:
-        flow = _read(file, modules, read)
+        flow = read_file(file, modules, read)
     except BadFlow as error:
         raise WrongInput(f"{file}: {error.problems[0]}") from None
     console.document(to_mermaid(flow).rstrip("\n"))
@@ -97,26 +93,8 @@ def draw(file: Path, modules: tuple[str, ...]) -> None:
 @_REGISTRY
 def print_schema(modules: tuple[str, ...]) -> None:
     """Print the JSON Schema of flow files, for editors."""
-    registry = _registry(modules) if modules else None
+    from effactor.cli._flow_files import registry_of
+    from effactor.flow._serialization.schema import schema
+
+    registry = registry_of(modules) if modules else None
     console.text(json.dumps(schema(registry), indent=2))
-
-
-class _EmptyRegistry(Registry):
-    """The registry that is used when the command line has no `--registry` option."""
-
-    _advice_for_unknown_name = ", which is empty; name a module with --registry MODULE"
-
-
-def _registry(modules: tuple[str, ...]) -> Registry:
-    return Registry(*(load_module(name) for name in modules))
-
-
-def _is_json(file: Path) -> bool:
-    return file.suffix.lower() == ".json"
-
-
-def _read(file: Path, modules: tuple[str, ...], read: Callable[[bytes, Registry], A]) -> A:
-    names = _registry(modules) if modules else _EmptyRegistry()
-    with file.open("rb") as stream:
-        content = stream.read(MAX_DOCUMENT_SIZE + 1)  # enough for `read` to refuse a larger file
-    return read(content, names)

@@ -68,6 +68,10 @@ def _decoded(path: str, file: BinaryIO) -> Iterator[str]:
                 raise WrongInput(
                     f"{path}, line {number}: not UTF-8 (byte {byte}); save the file as UTF-8"
                 ) from None
+            if "\0" in line:  # UTF-16 without a byte order mark is often valid UTF-8
+                raise WrongInput(
+                    f"{path}, line {number}: has a NUL byte, as UTF-16 does; save the file as UTF-8"
+                )
             yield line.removesuffix("\n")
     finally:
         lines.detach()  # otherwise it would close the file, which may be the standard input

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Any, Final, Literal
 
@@ -10,11 +9,9 @@ import click
 
 from effactor._internal.quoting import quoted
 from effactor.cli._console import WrongInput, print_dead_letters
-from effactor.errors import ServerFull
-from effactor_interpreters.redis.connection import Connection, settings_of
-from effactor_interpreters.redis.dead_letters import DeadLetters
 
 if TYPE_CHECKING:
+    from effactor_interpreters.redis.connection import Connection
     from effactor_interpreters.redis.server import Entry
 
 _Action = Literal["list", "resend", "drop"]
@@ -70,6 +67,11 @@ def drop(*, every: bool, **options: Any) -> None:
 
 
 def _process(action: _Action, key: str, ids: tuple[str, ...], redis: str, *, as_json: bool) -> None:
+    import asyncio
+
+    from effactor.errors import ServerFull
+    from effactor_interpreters.redis.connection import Connection, settings_of
+
     if "/" in key:  # do not show the key in the error: it may be a URL with a password
         raise WrongInput("KEY must not contain '/': write the key alone, and --redis URL")
     try:
@@ -85,6 +87,8 @@ async def _apply(
     action: _Action, connection: Connection, key: str, ids: tuple[str, ...]
 ) -> list[Entry]:
     """Apply *action* to the dead letters in *ids* (or to all if it is empty), and return them."""
+    from effactor_interpreters.redis.dead_letters import DeadLetters
+
     stored = DeadLetters(connection, key)
     try:
         chosen = [entry for entry in await stored.read() if not ids or entry.message_id in ids]

@@ -5,23 +5,16 @@ from __future__ import annotations
 import click
 
 from effactor.cli._console import WrongInput, document
-from effactor_interpreters.durable.transactions.records import COLUMNS, TABLE
-from effactor_interpreters.storage.postgres_migrations import (
-    script_for_any_store,
-    script_to_create_table,
-)
-from effactor_interpreters.storage.postgres_schema import (
-    DEFAULT_SCHEMA,
-    SCHEMA_NAME,
-)
-from effactor_interpreters.storage.schema import this_release
+
+# To import this would load the stores for `--help`. A test compares the two.
+_DEFAULT_SCHEMA = "effactor"
 
 
 @click.command()
 @click.option(
     "--schema",
     metavar="NAME",
-    default=DEFAULT_SCHEMA,
+    default=_DEFAULT_SCHEMA,
     help="The schema of the tables, if your URL has `?schema=`.",
 )
 def migrations(schema: str) -> None:
@@ -32,6 +25,14 @@ def migrations(schema: str) -> None:
     repeat, even while workers are running. Run it with `psql -v ON_ERROR_STOP=1 -f FILE`, and not
     inside a transaction.
     """
+    from effactor_interpreters.durable.transactions.records import COLUMNS, TABLE
+    from effactor_interpreters.storage.postgres_migrations import (
+        script_for_any_store,
+        script_to_create_table,
+    )
+    from effactor_interpreters.storage.postgres_schema import SCHEMA_NAME
+    from effactor_interpreters.storage.schema import this_release
+
     if not SCHEMA_NAME.fullmatch(schema):
         raise WrongInput(
             "--schema must be a name of up to 63 letters, digits, underscores and hyphens, such as "

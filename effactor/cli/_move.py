@@ -9,12 +9,6 @@ import click
 
 from effactor.cli import _console as console
 from effactor.cli._console import WrongInput
-from effactor.errors import StoreFailed
-from effactor_interpreters.durable.transactions.records import COLUMNS, TABLE
-from effactor_interpreters.storage.move import MoveRefused, move_store
-from effactor_interpreters.storage.postgres import PostgresDatabase
-from effactor_interpreters.storage.postgres_migrations import script_to_create_table
-from effactor_interpreters.storage.urls import file_name_of, is_url, plain_address
 
 
 @click.command()
@@ -32,6 +26,13 @@ def move(file: str, url: str) -> None:
     \b
     effactor move shop.db postgresql://shop@db.example.com/shop
     """  # noqa: D301 - \b is click's mark for lines to keep
+    from effactor.errors import StoreFailed
+    from effactor_interpreters.durable.transactions.records import COLUMNS, TABLE
+    from effactor_interpreters.storage.move import MoveRefused, move_store
+    from effactor_interpreters.storage.postgres import PostgresDatabase
+    from effactor_interpreters.storage.postgres_migrations import script_to_create_table
+    from effactor_interpreters.storage.urls import file_name_of, is_url, plain_address
+
     try:
         source = plain_address(file)
         target = plain_address(url)

@@ -12,19 +12,15 @@ The target can be:
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 import inspect
 import json
 import time
 from collections import Counter
 from collections.abc import Callable
-from typing import Any, Final, NamedTuple, TypeAlias, cast
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias, cast
 
 import click
-from rich import box
-from rich.table import Table
-from rich.text import Text
 
 import effactor.cli._console as console
 from effactor._internal.lazy_annotations import signature
@@ -39,11 +35,13 @@ from effactor.cli._console import (
 )
 from effactor.cli._input_lines import InputLines
 from effactor.cli._targets import load
-from effactor.cli._tracebacks import users_traceback
 from effactor.programs._program import Program
 from effactor.programs._structure import is_program
-from effactor.traces._formats import jsonable
-from effactor_interpreters.runtime.system.actor_system import ActorSystem
+
+if TYPE_CHECKING:
+    from rich.table import Table
+
+    from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
 Runnable: TypeAlias = Program[Any, Any, Any] | Callable[..., object]
 """A valid target of `effactor run`. `parameters_of` rejects anything else."""
@@ -104,6 +102,8 @@ def _new_system(
     target: str, store: str | None, renames: str | None, codec: str | None
 ) -> ActorSystem:
     """Create the system for *target*. The other arguments are the values of the options."""
+    from effactor_interpreters.runtime.system.actor_system import ActorSystem
+
     name = target.partition(":")[0].rpartition(".")[2]
     loaded_renames = None if renames is None else load(renames)
     loaded_codec = None if codec is None else load(codec)
@@ -178,6 +178,10 @@ class _OutcomeCounts:
 
     def table(self, seconds: float) -> Table:
         """Build a table of the labels, the most frequent first, each with its first few notes."""
+        from rich import box
+        from rich.table import Table
+        from rich.text import Text
+
         table = Table(box=box.SIMPLE, show_header=False, show_footer=True, pad_edge=False)
         table.add_column(justify="right", style="bold", footer=f"{self.total:,}")
         table.add_column(footer=f"in {seconds:.2f} s ({self.total / seconds:,.0f}/s)")
@@ -228,6 +232,11 @@ def run(
 
     Exit status 1 means that an exception was raised.
     """  # noqa: D301 - \b is click's mark for lines to keep
+    import asyncio
+
+    from effactor.cli._tracebacks import users_traceback
+    from effactor.traces._formats import jsonable
+
     runnable = load(target)
     lines = None if path is None else InputLines(path)
     _check_runnable(target, runnable, lines)

@@ -6,7 +6,7 @@ import json
 import re
 import time
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import click
 
@@ -14,28 +14,17 @@ import effactor.cli._console as console
 from effactor._internal.quoting import text_for_report
 from effactor.cli._console import FAILURE, INTERRUPTED, SUCCESS, WrongInput, json_option, progress
 from effactor.cli._targets import load, load_scenario
-from effactor.cli._tracebacks import users_traceback
-from effactor.errors import BadToken, NonDeterminism, Violation
-from effactor.traces import Trace
-from effactor_interpreters.simulation.choices.conditions import (
-    MAX_DELAY,
-    TASK_ORDERS,
-    Conditions,
-    times,
-)
-from effactor_interpreters.simulation.choices.servers import real_servers
-from effactor_interpreters.simulation.events.in_flight import DELIVERIES
-from effactor_interpreters.simulation.exploration.explore import (
-    SearchRequest,
-    Verdict,
-    checked_request,
-    run_search,
-)
-from effactor_interpreters.simulation.exploration.replay import replay_checked
-from effactor_interpreters.simulation.reports.diagram import sequence, with_signals
-from effactor_interpreters.simulation.scenario.arguments import as_test
-from effactor_interpreters.simulation.scenario.run import MAX_STEPS, SimulatedRun
-from effactor_interpreters.simulation.strategies import STRATEGIES
+
+if TYPE_CHECKING:
+    from effactor_interpreters.simulation.exploration.explore import SearchRequest, Verdict
+    from effactor_interpreters.simulation.scenario.run import SimulatedRun
+
+# To import these from the simulator would load all of it for `--help`. A test compares them.
+_STRATEGIES = ("portfolio", "random", "pos", "deviations", "exhaustive")
+_TASK_ORDERS = ("any", "asyncio")
+_DELIVERIES = ("local", "network")
+_MAX_DELAY = 1.0
+_MAX_STEPS = 10_000
 
 _COUNT = click.IntRange(min=1)
 _SECONDS = click.FloatRange(min=0, min_open=True)
@@ -60,23 +49,24 @@ _RESET = click.option(
     "--strategy",
     default="portfolio",
     metavar="NAME",
-    help=f"How to choose the schedules: {', '.join(STRATEGIES)}; or 'deviations(2)' for at most 2.",
+    help=f"How to choose the schedules: {', '.join(_STRATEGIES)}; "
+    "or 'deviations(2)' for at most 2.",
 )
 @click.option(
     "--order",
-    type=click.Choice(TASK_ORDERS),
+    type=click.Choice(_TASK_ORDERS),
     default="any",
     help="Order in which ready tasks run: any order, or exactly asyncio's order.",
 )
 @click.option(
     "--max-delay",
-    default=MAX_DELAY,
+    default=_MAX_DELAY,
     metavar="SECONDS",
     help="Maximum total delay of sleeps, packets and messages in one run; inf is allowed.",
 )
 @click.option(
     "--delivery",
-    type=click.Choice(DELIVERIES),
+    type=click.Choice(_DELIVERIES),
     default="local",
     help="Order of messages: as in one process, or kept only for each sender.",
 )
@@ -86,7 +76,7 @@ _RESET = click.option(
 @click.option(
     "--max-steps",
     type=_COUNT,
-    default=MAX_STEPS,
+    default=_MAX_STEPS,
     help="How many events of a run to explore. A run twice as long is a livelock.",
 )
 @click.option("--time-limit", type=_SECONDS, metavar="SECONDS", help="Time limit for the search.")
@@ -120,6 +110,8 @@ def simulate(
 
     Exit status 1 means that a schedule failed.
     """  # noqa: D301 - \b is click's mark for lines to keep
+    from effactor_interpreters.simulation.exploration.explore import run_search
+
     scenario = load_scenario(target)
     schedules = options["schedules"]
     options["faults"] = load(faults) if faults else None
@@ -172,6 +164,10 @@ def simulate(
 
 
 def _request_of(scenario: Any, options: dict[str, Any]) -> SearchRequest:
+    from effactor_interpreters.simulation.choices.conditions import Conditions
+    from effactor_interpreters.simulation.choices.servers import real_servers
+    from effactor_interpreters.simulation.exploration.explore import checked_request
+
     try:
         conditions = Conditions(
             delivery=options["delivery"],
@@ -195,6 +191,8 @@ def _request_of(scenario: Any, options: dict[str, Any]) -> SearchRequest:
 
 
 def _success_report(target: str, verdict: Verdict, seconds: float) -> str:
+    from effactor_interpreters.simulation.choices.conditions import times
+
     lines = [
         *map(str.strip, str(verdict).splitlines()),
         f"{verdict.steps:,} steps in {seconds:.2f} s: {verdict.runs / seconds:,.0f} runs/s",
@@ -263,6 +261,11 @@ def replay(
 
     Exit status 1 means that the scenario failed again.
     """  # noqa: D301 - \b is click's mark for lines to keep
+    from effactor.errors import BadToken
+    from effactor_interpreters.simulation.choices.servers import real_servers
+    from effactor_interpreters.simulation.exploration.replay import replay_checked
+    from effactor_interpreters.simulation.scenario.arguments import as_test
+
     scenario = load_scenario(target)
     try:
         real = real_servers("replay", servers, load(reset) if reset else None)
@@ -270,7 +273,7 @@ def replay(
             as_test("replay", scenario),
             token,
             "guided" if guided else "strict",
-            MAX_STEPS,
+            _MAX_STEPS,
             real,
             is_warm=False,
             is_command_line=True,
@@ -283,6 +286,11 @@ def replay(
 
 
 def _replay_report(target: str, run: SimulatedRun[Any], *, whole_trace: bool) -> list[str]:
+    from effactor.cli._tracebacks import users_traceback
+    from effactor.errors import NonDeterminism, Violation
+    from effactor.traces import Trace
+    from effactor_interpreters.simulation.reports.diagram import sequence, with_signals
+
     error = run.error
     if error is None:
         ending = "no failure"

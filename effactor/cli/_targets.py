@@ -17,13 +17,13 @@ import effactor.cli._console as console
 from effactor._internal.arguments import did_you_mean
 from effactor._internal.quoting import quoted
 from effactor.cli._console import WrongInput
-from effactor.cli._tracebacks import users_line
-from effactor.flow._flow import is_flow
 from effactor.programs._structure import is_program
 
 
 def load(text: str) -> Any:
     """Import and return the object MODULE:NAME. The module may be in the current folder."""
+    from effactor.flow._flow import is_flow
+
     module_name, _, name = text.partition(":")
     if not module_name or not name:
         raise WrongInput(f"{text!r} must have the form MODULE:NAME, such as shop:checkout")
@@ -96,6 +96,8 @@ def _warn_if_hidden(name: str) -> None:
 
 
 def _import_failed(name: str, error: BaseException) -> WrongInput:
+    from effactor.cli._tracebacks import users_line
+
     message = error.msg if isinstance(error, SyntaxError) else str(error)
     first_line = message.splitlines()[0] if message else ""
     what = f"cannot import {name}: {type(error).__name__}: {first_line}".rstrip(": ")

@@ -2,19 +2,19 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from pathlib import Path
-from typing import Any, Final, Literal
+from typing import TYPE_CHECKING, Any, Final, Literal
 
 import click
 
 import effactor.cli._console as console
-from effactor import brokers
 from effactor._internal.quoting import one_line
 from effactor._internal.typevars import T
 from effactor.cli._console import MAX_LINE_WIDTH, WrongInput, document, print_dead_letters
-from effactor.topics._broker import Broker, StoredDeadLetter, check_not_redis
+
+if TYPE_CHECKING:
+    from effactor.topics._broker import Broker, StoredDeadLetter
 
 _SERVER_OPTIONS: Final = (
     click.Option(
@@ -87,6 +87,10 @@ def _ask_server(
     request: Callable[[Broker], Awaitable[T]], broker: str, kafka_config: Path | None
 ) -> T:
     """Run the async function *request* against the Kafka server at the address *broker*."""
+    import asyncio
+
+    from effactor import brokers
+    from effactor.topics._broker import check_not_redis
 
     async def ask(server: Broker) -> T:
         try:

@@ -6,15 +6,16 @@ import getpass
 import os
 import socket
 from contextlib import suppress
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 import click
 
 from effactor._internal.arguments import import_optional
 from effactor.cli import _console as console
 from effactor.cli._console import WrongInput
-from effactor.cli._run_databases import StoredRuns, run_on_database
-from effactor_interpreters.durable.pages.mounting import ui as make_page
+
+if TYPE_CHECKING:
+    from effactor.cli._run_databases import StoredRuns
 
 _DEFAULT_PORT: Final = 8470
 SUMMARY: Final = "Show and repair durable runs in a browser."
@@ -38,6 +39,9 @@ _HELP: Final = f"""{SUMMARY}
 @click.option("--redact", metavar="REGEX", help="Text to remove from the pages.")
 @console.level_option
 def ui(database: str, port: int, store: str | None, redact: str | None) -> None:
+    from effactor.cli._run_databases import run_on_database
+    from effactor_interpreters.durable.pages.mounting import ui as make_page
+
     uvicorn = import_optional("the command ui", "uvicorn", "uvicorn", "ui")
     user = _user_name()
 

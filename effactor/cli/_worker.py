@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
-import asyncio
+from typing import TYPE_CHECKING
 
 import click
 
 import effactor.cli._console as console
 from effactor.cli._console import FAILURE, SUCCESS, WrongInput, level_option, progress
 from effactor.cli._targets import load, load_module
-from effactor.stream_agents._app.app import App
+
+if TYPE_CHECKING:
+    from effactor.stream_agents._app.app import App
 
 
 @click.command
@@ -26,6 +28,8 @@ def worker(target: str) -> int:
     Ctrl-C or SIGTERM starts a graceful shutdown: the agents finish their current events. A second
     signal stops the worker immediately. If an agent ends for good, the worker stops with status 1.
     """  # noqa: D301 - \b is click's mark for lines to keep
+    import asyncio
+
     app = _app_of(target)
     try:
         with progress(f"{app.id}: events", None) as show_progress:
@@ -38,6 +42,8 @@ def worker(target: str) -> int:
 
 def _app_of(target: str) -> App:
     """Return the app that MODULE:APP names or, for a plain MODULE, the module's only app."""
+    from effactor.stream_agents._app.app import App
+
     if ":" in target:
         apps = [load(target)]
     else:

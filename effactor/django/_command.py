@@ -17,6 +17,7 @@ from effactor.cli import _console as console
 from effactor.cli import _runs, _ui
 from effactor.cli._ages import seconds_in
 from effactor.cli._console import WrongInput
+from effactor.cli._run_changes import print_pruned
 from effactor.cli._run_databases import StoredRuns, run_on_database
 from effactor.cli._workflow_calls import workflow_named
 from effactor.django import _deployments, _project
@@ -173,7 +174,7 @@ command.add_command(runs.commands["check"])
 command.add_command(_for_project(_ui.ui))
 
 
-@runs.command(params=[_runs.JSON_OPTION, _runs.AGE_OPTION])
+@runs.command(params=[console.JSON_OPTION, _runs.AGE_OPTION])
 def prune(age: str, *, as_json: bool) -> None:
     """Delete old runs that have ended, and the old records of @atomic steps.
 
@@ -188,7 +189,7 @@ def prune(age: str, *, as_json: bool) -> None:
         return records, await stored.durable._prune(seconds)
 
     records, pruned = run_on_database(_migrated_address(), prune_both)
-    _runs.print_pruned(pruned, records=records, as_json=as_json)
+    print_pruned(pruned, records=records, as_json=as_json)
 
 
 async def commit_records(journal: JournalName, action: Callable[[Records], A]) -> A:

@@ -18,7 +18,7 @@ from replicas.copies import ADA, Diary, SlowHandler, every, once
 from waiting import until
 
 from effactor import ActorSystem, virtual
-from effactor.cli import _actors
+from effactor.cli import _actor_reports
 from effactor.cli._actor_stores import run_on_store
 from effactor_interpreters.runtime.outbox import channel_delivery
 from effactor_interpreters.storage import actor_queries
@@ -61,7 +61,7 @@ def listed_ids(shell: Shell, store: str, *options: str) -> list[str]:
 def test_list_has_the_kinds_and_pages_through_the_ids_of_one(
     shell: Shell, store: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(_actors, "_PAGE_SIZE", 2)
+    monkeypatch.setattr(_actor_reports, "_PAGE_SIZE", 2)
     ask(store, "line", ids=("bob", "ada", "b c", "cleo"))
     assert shell.effactor("actors", "list", store).out == "diary\n"
     first = shell.effactor("actors", "list", store, "diary")

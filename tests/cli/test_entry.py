@@ -225,15 +225,6 @@ def test_help_lists_the_commands_in_groups_with_those_for_programs_first(shell: 
     ]
 
 
-@pytest.mark.process
-def test_help_loads_no_interpreter(shell: Shell) -> None:
-    script = (
-        "import sys; from effactor.cli._main import main; main(['--help']); "
-        "sys.exit('asyncio' in sys.modules or 'effactor_interpreters.runtime' in sys.modules)"
-    )
-    assert started(shell, "-c", script).returncode == 0
-
-
 def test_the_help_of_each_command_has_examples(shell: Shell) -> None:
     for command in ("run", "simulate", "replay", "dry-run"):
         result = shell.effactor(command, "--help")

@@ -371,7 +371,7 @@ def test_show_lists_checkpoints_with_their_steps(
     shell: Shell, request: pytest.FixtureRequest, kind: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     database = "shop.db" if kind == "file" else request.getfixturevalue("postgres_url")
-    monkeypatch.setattr("effactor.cli._runs._SHOWN_CHECKPOINTS", 4)
+    monkeypatch.setattr("effactor.cli._run_reports._SHOWN_CHECKPOINTS", 4)
     shell.write("purchases.py", ORDERS)
     python(f"begin_work({database!r}, 3)")
     assert lines(shell, f"show {database} work")[:7] == [
