@@ -268,6 +268,22 @@ def test_a_move_that_was_cut_off_after_its_commit_only_renames_the_file(
         note(file, "with the old setting")
 
 
+def test_no_service_starts_on_an_empty_store_if_a_move_was_cut_off_between_its_renames(
+    tmp_path: Path, postgres_url: str
+) -> None:
+    file = tmp_path / "shop.db"
+    note(file, "first")
+    with mock.patch.object(Path, "replace", side_effect=PermissionError("denied")):
+        assert "run the command again" in move(tmp_path, postgres_url)
+    with pytest.raises(StoreFailed, match="has moved to Postgres"):
+        note(file, "with the old setting")
+    assert not file.exists()
+    assert note(postgres_url, "second") == 2
+
+    assert "was moved before" in move(tmp_path, postgres_url)
+    assert "has moved to Postgres" in file.read_text(encoding="utf-8")
+
+
 def test_it_does_not_finish_a_move_if_the_service_has_used_the_file_since(
     tmp_path: Path, postgres_url: str
 ) -> None:

@@ -6,7 +6,8 @@ Invariants:
 * One transaction copies all rows and the file's identity. It commits only if each table has as many
   rows as in the file. By that identity, a repeated `@transaction` step finds its record.
 * After the move, a note stands in place of the file. So a process with the old setting neither
-  continues the runs nor begins a new file.
+  continues the runs nor begins a new file. Between the two renames that this takes, `connect`
+  refuses the path. If we are killed there, the next move puts the note in its place.
 * A move that has committed is finished by the next one, which recognizes the identity. Before the
   commit we leave a digest of the rows in the file. If the service has run on the file since, the
   digest differs, and we refuse, because its changes would be lost.
@@ -29,7 +30,13 @@ from effactor_interpreters.storage.postgres import STATEMENT_TIMEOUT, reason_of
 from effactor_interpreters.storage.postgres_schema import DEFAULT_SCHEMA, in_schema
 from effactor_interpreters.storage.schema import all_changes, table_names, this_release
 from effactor_interpreters.storage.sqlite import SqliteDatabase
-from effactor_interpreters.storage.sqlite_files import connect, is_locked
+from effactor_interpreters.storage.sqlite_files import (
+    BACKUP_SUFFIX,
+    NOTE_SUFFIX,
+    connect,
+    is_between_renames,
+    is_locked,
+)
 from effactor_interpreters.storage.transactions import for_sqlite
 
 if TYPE_CHECKING:
@@ -85,8 +92,10 @@ def move_store(
         StoreFailed: If the file or the server cannot be used.
     """
     path = path.resolve()
-    backup = path.with_name(f"{path.name}.moved")
+    backup = path.with_name(path.name + BACKUP_SUFFIX)
     try:
+        if is_between_renames(str(path)):
+            path.with_name(path.name + NOTE_SUFFIX).replace(path)
         if backup.exists():
             raise MoveRefused(
                 f"{backup} exists, so {path.name} was moved before; use the URL that it has moved "
@@ -227,7 +236,7 @@ class _LockedFile:
 
     def replace_by_note(self, backup: Path) -> None:
         # We write the note first, so that a full disk cannot leave the path without a file.
-        note = self.path.with_name(f"{self.path.name}.note")
+        note = self.path.with_name(self.path.name + NOTE_SUFFIX)
         note.write_text(_NOTE, encoding="utf-8")
         if sys.platform == "win32":
             self.close()  # Windows renames no open file, so it also keeps out other processes

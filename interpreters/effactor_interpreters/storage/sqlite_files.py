@@ -5,6 +5,7 @@ Invariants:
 * A new file can be read only by its user. An existing file keeps its mode. SQLite gives the files
   `-wal` and `-shm` the mode of their database.
 * A forked child refuses each file that was open at the fork, and never closes its connection.
+* No new file takes the place of one that `effactor move` has renamed.
 * `check_files` fails if the file or its write-ahead log was deleted or replaced.
 
 Rejected: opening the file anew in the child. SQLite counts its locks for the whole process, and a
@@ -35,6 +36,10 @@ if TYPE_CHECKING:
 A = TypeVar("A")
 
 IN_MEMORY: Final = ":memory:"
+# `effactor move` appends these to the name of a file: for the file itself, and for the note that is
+# about to take its place.
+BACKUP_SUFFIX: Final = ".moved"
+NOTE_SUFFIX: Final = ".note"
 # The first version with RETURNING: https://www.sqlite.org/lang_returning.html
 _OLDEST_VERSION: Final = (3, 35)
 
@@ -122,6 +127,8 @@ def connect(path: str, *, like: str | None = None) -> FileConnection:
     _check_version(path)
     refuse_if_inherited(path)
     if path != IN_MEMORY:
+        if is_between_renames(path):
+            raise StoreFailed(path, "this store has moved to Postgres; use its URL instead")
         # Ignore errors here. If we cannot create the file, SQLite cannot either, and reports the
         # error.
         with _process.creating, suppress(OSError):
@@ -134,6 +141,13 @@ def connect(path: str, *, like: str | None = None) -> FileConnection:
         connection.path = path
         watch_forks(connection)
     return connection
+
+
+def is_between_renames(path: str) -> bool:
+    """Return whether `effactor move` has renamed the file, and its note is not yet in its place."""
+    return _inode(path) is None and all(
+        _inode(path + suffix) is not None for suffix in (BACKUP_SUFFIX, NOTE_SUFFIX)
+    )
 
 
 def _check_version(path: str) -> None:
