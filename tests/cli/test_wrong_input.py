@@ -59,6 +59,8 @@ def files(shell: Shell) -> None:
     shell.write("lacking.py", "import no_such_thing\n")
     shell.write("leaving.py", 'raise SystemExit("bye\\nbye")\n')
     (shell.folder / "latin.txt").write_bytes(b"tea\ncaf\xe9\n")
+    (shell.folder / "little.txt").write_bytes("tea\n".encode("utf-16-le"))
+    (shell.folder / "big.txt").write_bytes("tea\n".encode("utf-16-be"))
 
 
 @pytest.mark.search
@@ -107,6 +109,11 @@ def files(shell: Shell) -> None:
             "run stall:per_line --input latin.txt",
             "effactor: latin.txt, line 2: not UTF-8 (byte 4); save the file as UTF-8",
         ),
+        (
+            "run stall:per_line --input little.txt",
+            "effactor: little.txt, line 1: has a NUL byte, as UTF-16 does; save the file as UTF-8",
+        ),
+        ("run stall:per_line --input big.txt", "effactor: big.txt, line 1: has a NUL byte"),
         ("run stall:nap --input orders.jsonl", "effactor: stall:nap has no parameter 'lines' for "),
         # scenarios
         ("simulate stall:STOCK", "effactor: stall:STOCK must be a scenario, got {'tea': 1}; "),
