@@ -290,6 +290,34 @@ def test_a_user_that_may_only_read_can_subscribe_but_not_as_a_group(
     asyncio.run(read_and_write())
 
 
+def test_a_group_does_not_start_until_it_may_write_its_dead_letters(
+    cluster: SecuredCluster,
+) -> None:
+    numbers = topic(new_name(), int)
+    name = numbers.name
+    dead_letters = f"{name}.dead-letters"
+    cluster.allow(
+        [
+            Acl("READ", "TOPIC", name, "PREFIXED"),
+            Acl("READ", "GROUP", name, "PREFIXED"),
+            Acl("WRITE", "TRANSACTIONAL_ID", name, "PREFIXED"),
+        ]
+    )
+    cluster.create({name: 1, dead_letters: 1})
+    write(cluster, name, 1)
+
+    async def first_message() -> int:
+        broker = KafkaBroker(cluster.address, config=cluster.login())
+        async with ActorSystem(broker=broker) as system, asyncio.timeout(100):
+            return await anext(aiter(system.messages(Subscription(numbers, name))))
+
+    with pytest.raises(PermissionError, match=f"allows Write on the topic '{dead_letters}'"):
+        asyncio.run(first_message())
+    cluster.allow([Acl("WRITE", "TOPIC", dead_letters)])
+    cluster.create({new_name(): 1})  # so that all nodes know the new right
+    assert asyncio.run(first_message()) == 1
+
+
 # ------------------------------------------------------------ the campaign
 
 

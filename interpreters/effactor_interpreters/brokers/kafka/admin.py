@@ -126,6 +126,22 @@ class KafkaAdmin:
         (topic,) = await self._request_about_topic(what, "describe_topics", wanted, permission)
         return _layout_of(topic)
 
+    async def check_may_write(self, name: str) -> None:
+        """Raise `PermissionError` if Kafka says that we may not write to an existing topic."""
+        what = f"cannot use the topic {name!r}"
+        (topic,) = await self._request_about_topic(
+            what,
+            "describe_topics",
+            kafka.TopicCollection([name]),
+            Permission("Describe", "topic", name),
+            include_authorized_operations=True,
+        )
+        # A server may leave the list out, and then we cannot tell.
+        allowed = {operation.name for operation in topic.authorized_operations or ()}
+        if allowed and allowed.isdisjoint({"WRITE", "ALL"}):
+            refusal = kafka.KafkaError(kafka.KafkaError.TOPIC_AUTHORIZATION_FAILED)
+            raise self._errors.error(what, refusal, [Permission("Write", "topic", name)])
+
     async def describe_all(self, names: list[str]) -> dict[str, TopicLayout]:
         """Describe several topics in one request. An error for any topic fails the whole call."""
         wanted = kafka.TopicCollection(names)
@@ -218,11 +234,11 @@ class KafkaAdmin:
         return self._clients.make(kafka_admin.AdminClient, {}, {})
 
     async def _request_about_topic(
-        self, what: str, method: str, argument: object, permission: Permission
+        self, what: str, method: str, argument: object, permission: Permission, **options: object
     ) -> list[Any]:
         while True:
             try:
-                return await self._request(what, method, argument, [permission])
+                return await self._request(what, method, argument, [permission], **options)
             except LookupError:
                 if monotonic() > self._new_until.get(permission.name, 0):
                     raise

@@ -154,9 +154,13 @@ class TopicCatalog:
         return found
 
     async def check_can_exist(self, topic: Topic[Any]) -> None:
-        """Raise unless *topic* exists and is usable, or we could create it. Create nothing."""
+        """Raise unless *topic* exists and is usable, or we could create it. Create nothing.
+
+        Kafka tells whether we may write to a topic only once it exists.
+        """
         try:
             self._check_compaction(topic, await self.look_up(topic.name))
+            await self._admin.check_may_write(topic.name)
         except LookupError:
             like = await self._replication_for(topic)
             await self._request_creation(topic, topic.partitions, like, validate_only=True)
