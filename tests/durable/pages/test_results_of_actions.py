@@ -18,7 +18,7 @@ from ui_troubles import (
     welcome_in_vain,
 )
 
-from effactor import Do, free_call, free_wait_for_signal, program
+from effactor import Do, fail, free_call, free_wait_for_signal, program
 from effactor.programs import Again
 from effactor_interpreters.durable.pages import run_forms
 
@@ -81,6 +81,29 @@ async def test_each_step_and_each_class_of_error_has_its_own_cause(where: str) -
         causes = (await read(web, "./")).partition("By cause")[2].partition("All runs")[0]
     assert causes.count("3 stuck raising") == 6
     assert causes.count("3 failed raising") == 2
+
+
+@program
+def declining(place: str, text: str) -> Do[None, Exception]:
+    if place == "own code":
+        yield from free_call(first_step, "value", text).refine(ValueError).attempt()
+        yield from fail(LookupError(text))
+    step = free_call(second_step if place == "second" else first_step, "lookup", text)
+    cleanup = free_call(second_step, "value", text).refine(ValueError).attempt()
+    yield from step.refine(LookupError).ensure(cleanup)
+
+
+async def test_failed_runs_are_grouped_by_the_step_whose_error_has_failed_them(where: str) -> None:
+    async with process(declining, path=where) as durable, mounted(durable) as web:
+        for place in "first", "second", "own code":
+            for text in "one", "two":
+                with pytest.raises(LookupError):
+                    await durable.run(declining(place, text), id=f"{place} {text}")
+        causes = (await read(web, "./")).partition("By cause")[2].partition("All runs")[0]
+    assert causes.count("2 failed declining") == 3
+    assert "declining first_step has failed with LookupError" in causes
+    assert "declining second_step has failed with LookupError" in causes
+    assert "declining LookupError" in causes
 
 
 @pytest.mark.parametrize(

@@ -77,8 +77,14 @@ async def test_causes_are_stuck_runs_first_and_declared_failures_last(
         ),
         "3 stuck collect The code has changed at Gateway.charge",
         "1 retrying buy Payments.charge has failed with NoAnswer",
-        "2 failed buy Declined: the card was declined · a declared failure",
-        "1 failed buy Taken: another order has the seat · a declared failure",
+        (
+            "2 failed buy Payments.charge has failed with Declined: the card was declined · a "
+            "declared failure"
+        ),
+        (
+            "1 failed buy Seat.sell has failed with Taken: another order has the seat · a "
+            "declared failure"
+        ),
     ]
 
 

@@ -19,7 +19,7 @@ from effactor_interpreters.durable.machine.positions import PAUSE
 from effactor_interpreters.durable.pages.queries import select
 from effactor_interpreters.durable.performing.run_steps import RETURN_PERMIT
 from effactor_interpreters.durable.records.damage import difference_in, readable
-from effactor_interpreters.durable.records.events import State, function_in_description
+from effactor_interpreters.durable.records.events import FAILED, State, function_in_description
 from effactor_interpreters.durable.records.formats import (
     needs_later_release,
 )
@@ -47,6 +47,7 @@ _ERROR_CLASS: Final = re.compile(r'\{"\$(?:failed|died)":\{"\$(?:[^"]*[:.])?(?P<
 # `stuck_reasons` writes the first, and `error_text` the second.
 _UP_TO_CLASS_OF_STUCK: Final = re.compile(r".*?(?:has raised|ended with|failed with|is over:) \w+")
 _UP_TO_CLASS_OF_FAILED: Final = re.compile(r"\w+(?=: |\(|$)")
+_BEFORE_TAG: Final = '{"$failed":{"'
 _ORDER: Final = ("stuck", "failed", "running")
 
 # Put `SELECT column` before this text to get a subquery that reads a run's last event. Unlike a
@@ -64,6 +65,29 @@ _RETURNS_PERMIT: Final = f"""EXISTS (
     AND {{POSITION}}(
         earlier.reaction, '"' || outcome.key || '","kind":"step","name":"{RETURN_PERMIT}'
     ) > 0
+)"""  # noqa: S608 - of constants
+
+
+def _error_tag_of(body: str) -> str:
+    """Return the SQL for `error_tag` of a column, with NULL in place of an empty tag."""
+    start = f"""replace(substr({body}, 1, 200), '{{"$died"', '{{"$failed"')"""
+    start = f"""replace({start}, '$registered":["', '')"""
+    rest = f"substr({start}, {len(_BEFORE_TAG) + 1})"
+    tag = f"""substr({rest}, 1, {{POSITION}}({rest}, '"'))"""
+    return f"CASE WHEN substr({start}, 1, {len(_BEFORE_TAG)}) = '{_BEFORE_TAG}' THEN {tag} END"
+
+
+# The description of the step whose error has failed a run. The last step that has failed may belong
+# to a cleanup, so the class of its error must be that of the run's. Like the page of the run, we
+# search only the last 200 events.
+_FAILED_STEP: Final = f"""(
+    SELECT (
+        SELECT what FROM effactor_events AS outcome
+        WHERE outcome.run = ending.run AND outcome.n > ending.n - 200
+        AND outcome.kind = 'step' AND outcome.detail = '{FAILED}'
+        AND {_error_tag_of("outcome.body")} = {_error_tag_of("ending.body")}
+        ORDER BY outcome.n DESC LIMIT 1
+    ) FROM effactor_events AS ending WHERE ending.run = id ORDER BY ending.n DESC LIMIT 1
 )"""  # noqa: S608 - of constants
 STORED_REQUEST: Final = f"""CASE
     WHEN state NOT IN ('running', 'stuck') THEN ''
@@ -88,7 +112,8 @@ _CAUSE_COLUMNS: Final = f"""
         SELECT substr(body, 1, 200) || '\n' || what FROM effactor_events AS outcome
         WHERE run = id AND kind IN ('step', 'timeout') AND NOT {_RETURNS_PERMIT}
         ORDER BY n DESC LIMIT 1
-    ) END, {LATER_FORMAT}, {STORED_REQUEST}
+    ) END, {LATER_FORMAT}, {STORED_REQUEST},
+    CASE WHEN state = 'failed' THEN {_FAILED_STEP} END
 """  # noqa: S608 - of constants
 LIST_COLUMNS: Final = (
     f"{_CAUSE_COLUMNS}, (SELECT at {_OF_LAST_EVENT}), (SELECT waits {_OF_LAST_EVENT})"
@@ -106,6 +131,7 @@ class RunInList(NamedTuple):
             start of its encoded outcome, and the second line is its description.
         later_format: The run's format, if this release cannot read it.
         request: See `STORED_REQUEST`.
+        failed_step: The description of the step whose error has failed the run, if there is one.
         changed: The time of the run's last event. `read_causes` leaves this and *waits* as None.
     """
 
@@ -121,6 +147,7 @@ class RunInList(NamedTuple):
     attempt: str | None
     later_format: int | None = None
     request: str = ""
+    failed_step: str | None = None
     changed: float | None = None
     waits: str | None = None
 
@@ -132,6 +159,16 @@ class RunInList(NamedTuple):
     @property
     def cause(self) -> str:
         """Why the run is stuck, is retrying or has failed; otherwise empty."""
+        return self._step_prefix + self._problem
+
+    @property
+    def _step_prefix(self) -> str:
+        if self.failed_step is None or self.later_format is not None:
+            return ""
+        return f"{_step_name(self.failed_step)} has failed with "
+
+    @property
+    def _problem(self) -> str:
         if self.later_format is not None:
             return f"It {needs_later_release(self.later_format)}"
         if self.state == "running":
@@ -150,10 +187,10 @@ class RunInList(NamedTuple):
     @property
     def shared_cause(self) -> str:
         """The `cause` without the message of its error. Runs are grouped by this text."""
-        cause = self.cause
+        problem = self._problem
         pattern = _UP_TO_CLASS_OF_FAILED if self.state == "failed" else _UP_TO_CLASS_OF_STUCK
-        match = pattern.match(cause) if self.state == "failed" or self.exception else None
-        return cause if match is None else match[0]
+        match = pattern.match(problem) if self.state == "failed" or self.exception else None
+        return self._step_prefix + (problem if match is None else match[0])
 
 
 @dataclass
