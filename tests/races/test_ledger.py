@@ -60,6 +60,12 @@ def ledger_of(findings: Sequence[tuple[str, Finding]], *accepted: str) -> Ledger
     [
         ("POST  /a  t.x", "POST /a t.x", True),
         ("POST /a t.x", "POST /b t.x", False),
+        ("POST /a t.x#why", "POST /a t.x", True),
+        ("POST /a t.x#see the ticket", "POST /a t.x", True),
+        ("POST /a count(t);why", "POST /a count(t)", True),
+        ("error#why", "POST /a error(OSError)", True),
+        ("POST /a;b#c t.x#why", "POST /a;b#c t.x", True),
+        ("POST /a t.x#1", "POST /a t.x#1", True),
         ("POST /a t.x", "POST /a t.xy", False),
         ("POST /a count(t)", "POST /a t.x", False),
         ("POST /a t", "POST /a t.x", True),

@@ -19,6 +19,8 @@ ERROR: Final = "error"
 TWO_SUCCESSES: Final = "response"
 
 _LINE: Final = re.compile(r"(?P<owner>[A-Z]+ /.*|middleware \S+) (?P<what>\S+)")
+# An entry, up to a comment that no space sets off. In a route, `#` and `;` are ordinary signs.
+_BEFORE_COMMENT: Final = re.compile(rf"\s*(?:{ERROR}(?=[#;])|\S+\s+\S+\s[^#;]*)")
 
 
 class Symptom(NamedTuple):
@@ -41,7 +43,8 @@ class Symptom(NamedTuple):
         """Return whether this entry of `effactor_accepted_races` covers *symptom*."""
         if self.owner and self.owner != symptom.owner:
             return False
-        if self.what == symptom.what:
+        # If a column has `#` in its name, its entry has lost the rest as a comment.
+        if self.what in {symptom.what, symptom.what.partition("#")[0]}:
             return True
         if self.what == ERROR:
             return symptom.what.startswith(f"{ERROR}(")
@@ -58,7 +61,8 @@ def read_accepted(line: str) -> Symptom:
     Raises:
         ValueError: If the line names no endpoint or middleware, or has an unknown form.
     """
-    words = line.split()
+    entry = _BEFORE_COMMENT.match(line)
+    words = (entry[0] if entry else line).split()
     if words == [ERROR]:
         return Symptom("", ERROR)
     if len(words) == 1:
