@@ -25,7 +25,7 @@ from effactor import (
 )
 from effactor.durable import Durable, DurableClient
 from effactor.programs import free_start
-from effactor.topics import Codec
+from effactor.topics import Codec, Encoded
 from effactor_interpreters.storage import value_scan
 from effactor_interpreters.storage.transactions import execute, execute_many
 from effactor_interpreters.storage.values import Values
@@ -204,21 +204,53 @@ async def test_replies_set_aside_entries_and_unknown_actors_do_not_fail_it(engin
     assert skipped.startswith("not checked: the values of foreign (2)")
 
 
+ADD_PUBLISH = (
+    "INSERT INTO effactor_outbox (sender, receiver, version, n, body) "
+    "VALUES ('shelf of orders/0', 'topic depot-orders', 1, $1, $2)"
+)
+STRICT_ORDER = NEW_ORDER.replace('buyer: str = ""', "buyer: str")
+TOPIC = 'from effactor.topics import Codec, topic\norders = topic("depot-orders", Order{})'
+OWN_FUNCTIONS = ", codec=Codec().with_(Order, encode=vars, decode=lambda old: Order(old['owner']))"
+
+
+def for_topic(message: object) -> str:
+    return Values().dumps([message, None, [], "depot-orders", 1, False, False])
+
+
+@on_databases
+async def test_check_decodes_the_messages_for_a_topic(engine: Engine) -> None:
+    async def findings(source: str, renames: Any = None) -> list[str]:
+        with deployed(STRICT_ORDER + source):
+            async with outsider(engine, renames) as web:
+                checked = (await web.check())._actors
+        assert checked.read["outbox entries"] == 1
+        return [each.describe() for each in checked.blocking_problems()] + checked.remarks()
+
+    with deployed(OLD_ORDER) as old:
+        async with outsider(engine) as web:
+            await sql(web, ADD_PUBLISH, (0, for_topic(Codec(old.Order).encode(old.Order("a", 5)))))
+    [problem] = await findings(TOPIC.format(""))
+    assert problem.startswith("outbox entries of shelf of orders that cannot be read: 1")
+    assert "buyer" in problem
+    assert await findings(TOPIC.format(""), RENAMES) == []
+    assert await findings(TOPIC.format(OWN_FUNCTIONS)) == []
+    # Without the declaration of the topic, only the class is known.
+    assert await findings("", RENAMES) == []
+    [remark] = await findings("")
+    assert remark.startswith("not checked")
+
+
 @on_databases
 async def test_check_names_the_entries_whose_content_it_cannot_check(engine: Engine) -> None:
-    entry = (
-        "INSERT INTO effactor_outbox (sender, receiver, version, n, body) "
-        "VALUES ('shelf of orders/0', 'topic orders', 1, $1, $2)"
-    )
     with deployed(OLD_ORDER) as old:
         order = old.Order("ada", 5)
         await store(engine, Shelf.start(order))
-        messages = enumerate([Codec(old.Order).encode(order), "not encoded"])
-        rows = [(n, Values().dumps([m, None, [], "orders", 1, False, False])) for n, m in messages]
+        messages = enumerate([Encoded("elsewhere:Thing", b"{}"), "not encoded"])
+        rows = [(n, for_topic(message)) for n, message in messages]
     with deployed(NEW_ORDER):
         async with ActorSystem() as system:
             web = Durable(system, engine.where, [], service=SERVICE, **engine.options)
-            await sql(web, entry, *rows)
+            await sql(web, ADD_PUBLISH, *rows)
             checked = await web.check()
     assert checked == {}
     start, publish = checked._actors.remarks()

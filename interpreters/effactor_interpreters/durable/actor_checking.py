@@ -7,23 +7,27 @@ Invariants:
 * A row counts only if an imported class has the persistent name of its actor, because services may
   share a store. The result names the others.
 * The result also names the outbox entries of which it could decode only the outside.
+* A topic may have its own codec. So its message is a problem only if we know its declaration.
 * A reply that cannot be read does not block a deploy. Only a repeated message needs it, and replies
   are kept until somebody prunes them.
 """
 
 from __future__ import annotations
 
+import sys
 from collections import Counter
-from contextlib import suppress
-from dataclasses import dataclass
-from typing import TYPE_CHECKING, Final, NamedTuple, final
+from dataclasses import dataclass, replace
+from functools import cached_property
+from types import ModuleType
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
 
-from effactor._internal.quoting import quoted
-from effactor.topics._codecs import Encoded
+from effactor._internal.quoting import class_of, quoted
+from effactor.topics._codecs import Codec, Encoded
 from effactor.topics._errors import Undecodable
+from effactor.topics._topic import Topic
 from effactor_interpreters.durable.records.programs import ProgramCall
 from effactor_interpreters.runtime.outbox.receivers import _StoredPublish, _StoredStart
-from effactor_interpreters.runtime.persistence.encoding import encoding_of
+from effactor_interpreters.runtime.persistence.encoding import Encoding, encoding_of
 from effactor_interpreters.runtime.persistence.service_check import _persistent_classes
 from effactor_interpreters.storage.records import record_from
 from effactor_interpreters.storage.value_scan import Noun, StoredValue, all_values
@@ -38,7 +42,10 @@ if TYPE_CHECKING:
 
 _MOST_LISTED: Final = 50  # how many reasons and unknown persistent names we tell apart
 _OTHER_KINDS: Final = "other classes"
-_FOR_TOPIC: Final = "their messages are encoded for a topic, whose subscribers decode them"
+_FOR_TOPIC: Final = (
+    "their messages are encoded for a topic that no imported module has as a variable, and their "
+    "class alone cannot decode them"
+)
 _FOR_UNKNOWN_PROGRAM: Final = (
     "they start a workflow that is not among the programs; they wait for a process that has it"
 )
@@ -131,12 +138,67 @@ class CheckedActors:
         return replies + unchecked + skipped
 
 
+@final
+class _TopicMessages:
+    """Decodes the messages in outbox entries as the subscribers of their topics would."""
+
+    def __init__(self, encoding: Encoding) -> None:
+        self._encoding = encoding
+        self._codecs: dict[type[Any] | None, Codec] = {}
+
+    @cached_property
+    def _declarations(self) -> dict[str, list[Topic[Any]]]:
+        """The topics among the variables of all imported modules, by name."""
+        # To look into a module of another class could make it load itself.
+        modules = [each for each in list(sys.modules.values()) if class_of(each) is ModuleType]
+        variables: list[Any] = [each for module in modules for each in list(vars(module).values())]
+        found: dict[str, list[Topic[Any]]] = {}
+        for topic in variables:
+            if class_of(topic) is Topic:
+                codec = topic.codec._including(self._encoding.codec)
+                found.setdefault(topic.name, []).append(replace(topic, codec=codec))
+        return found
+
+    def finding_in(self, body: object) -> _Refusal | _Unchecked | None:
+        try:
+            stored = record_from(_StoredPublish, body)
+        except ValueError:
+            return None  # an `UnencodedPublish`, whose message was decoded with its body
+        message = stored.message
+        if type(message) is not Encoded:
+            return None
+        refusal: _Refusal | None = None
+        # Each subscriber may declare the topic with only the types that it wants.
+        for topic in self._declarations.get(stored.name, ()):
+            try:
+                topic._decode(message)
+            except Undecodable as error:
+                refusal = _Refusal(error.reason, error.reason)
+            else:
+                return None
+        if refusal is None and not self._is_readable_by_class(message):
+            return _Unchecked(_FOR_TOPIC)
+        return refusal
+
+    def _is_readable_by_class(self, message: Encoded) -> bool:
+        try:
+            cls = self._encoding.values.loaded_class(message.type_name)
+            if cls not in self._codecs:
+                codec = Codec() if cls is None else Codec(cls)
+                self._codecs[cls] = codec._including(self._encoding.codec)
+            self._codecs[cls].decode(message)
+        except Exception:  # without the topic's codec, the class may even lack a format
+            return False
+        return True
+
+
 async def check_actors(
     database: Database, environment: Environment, on_progress: Callable[[], None]
 ) -> CheckedActors:
     """Decode each state, timer, outbox entry and reply, and call *on_progress* for each."""
     checked = CheckedActors()
-    values = encoding_of(environment.system).values_of_actors
+    encoding = encoding_of(environment.system)
+    topics = _TopicMessages(encoding)
     kinds = {cls.__effactor_persistent__ for cls in _persistent_classes()}
     async for value in all_values(database):
         on_progress()
@@ -144,7 +206,7 @@ async def check_actors(
             checked.skip(value)
             continue
         checked.read[value.noun] += 1
-        finding = _finding_in(value, values, environment.programs)
+        finding = _finding_in(value, encoding.values_of_actors, environment.programs, topics)
         if isinstance(finding, _Refusal):
             checked.add_problem(value, finding)
         elif finding is not None:
@@ -153,7 +215,7 @@ async def check_actors(
 
 
 def _finding_in(
-    value: StoredValue, values: Values, programs: Programs
+    value: StoredValue, values: Values, programs: Programs, topics: _TopicMessages
 ) -> _Refusal | _Unchecked | None:
     if not isinstance(value.text, str):
         return _Refusal("damaged", "its row is damaged")
@@ -163,9 +225,7 @@ def _finding_in(
     if value.receiver == "program":
         return _finding_in_start(values.loads(value.text), programs)
     if value.receiver == "topic":
-        with suppress(ValueError):  # an `UnencodedPublish`, whose message we have just decoded
-            if type(record_from(_StoredPublish, values.loads(value.text)).message) is Encoded:
-                return _Unchecked(_FOR_TOPIC)
+        return topics.finding_in(values.loads(value.text))
     return None
 
 
