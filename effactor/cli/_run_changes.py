@@ -252,14 +252,18 @@ def _list_requests(database: str, *, as_json: bool) -> None:
     print_result(data, *(lines or ["no request was set aside"]), as_json=as_json)
 
 
+async def refuse_living_workers(stored: StoredRuns) -> None:
+    if any(each.is_living for each in await read_replicas(stored.engine.database)):
+        raise WrongInput(
+            "a worker of the service is alive; stop all workers, and if you have killed one, "
+            "wait until its lease has expired"
+        )
+
+
 def disown(database: str, *, as_json: bool) -> None:
 
     async def forget_service(stored: StoredRuns) -> str | None:
-        if any(each.is_living for each in await read_replicas(stored.engine.database)):
-            raise WrongInput(
-                "a worker of the service is alive; stop all workers, and if you have killed one, "
-                "wait until its lease has expired"
-            )
+        await refuse_living_workers(stored)
         return await stored.engine.database.write(services.disown)
 
     former = run_on_database(database, forget_service)

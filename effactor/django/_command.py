@@ -13,11 +13,12 @@ from django.core.exceptions import ImproperlyConfigured
 from django.db import connections, transaction
 from django.db.migrations.executor import MigrationExecutor
 
+from effactor._internal.quoting import quoted
 from effactor.cli import _console as console
 from effactor.cli import _runs, _ui
 from effactor.cli._ages import seconds_in
 from effactor.cli._console import WrongInput
-from effactor.cli._run_changes import print_pruned
+from effactor.cli._run_changes import print_pruned, refuse_living_workers
 from effactor.cli._run_databases import StoredRuns, run_on_database
 from effactor.cli._workflow_calls import workflow_named
 from effactor.django import _deployments, _project
@@ -42,6 +43,7 @@ A = TypeVar("A")
 _KNOWN_PARAMETERS: Final = frozenset(
     {"database", "code", "store", "renames", "shared", "actors", "handlers", "codec"}
 )
+_NOT_MIGRATED: Final = 'the tables of effactor are missing; run "manage.py migrate" first'
 # Help texts for the commands whose usual help mentions one of those parameters.
 _HELP: Final = {
     _runs.signal: _runs.signal_help("manage.py effactor runs signal"),
@@ -126,7 +128,7 @@ def _check_migrated() -> None:
     """Raise unless `migrate` has created the tables, and they are this deployment's."""
     executor = MigrationExecutor(default_connection())
     if executor.migration_plan(executor.loader.graph.leaf_nodes("effactor")):
-        raise WrongInput('the tables of effactor are missing; run "manage.py migrate" first')
+        raise WrongInput(_NOT_MIGRATED)
     try:
         _deployments.check_once()
     except ImproperlyConfigured as error:
@@ -190,6 +192,27 @@ def prune(age: str, *, as_json: bool) -> None:
 
     records, pruned = run_on_database(_migrated_address(), prune_both)
     print_pruned(pruned, records=records, as_json=as_json)
+
+
+@runs.command(params=[console.JSON_OPTION])
+def adopt(*, as_json: bool) -> None:
+    """Make this deployment the owner of the runs in its Postgres database.
+
+    Use it if the deployment has moved to another schema, or if several deployments share the
+    database and none is the owner. All other deployments are then refused. The command takes the
+    runs from another owner only while no worker is alive.
+    """
+    if not _project.is_on_postgres():
+        raise WrongInput("only deployments on Postgres can share runs, so there is nothing to do")
+    deployments = _deployments.read()
+    if not deployments.has_owners_table:
+        raise WrongInput(_NOT_MIGRATED)
+    if deployments.owner not in {None, deployments.own}:
+        run_on_database(_project.address_of_runs(), refuse_living_workers)
+    _deployments.set_owner(deployments.own)
+    data = {"owner": deployments.own, "former_owner": deployments.owner}
+    text = f"the runs belong to the deployment in the schema {quoted(deployments.own)}"
+    console.print_result(data, text, as_json=as_json)
 
 
 async def commit_records(journal: JournalName, action: Callable[[Records], A]) -> A:

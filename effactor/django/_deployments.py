@@ -35,13 +35,13 @@ _READ_SCHEMAS: Final = f"""
 """  # noqa: S608 - of a constant
 _READ_OWNER: Final = f"SELECT name FROM {_OWNERS} WHERE subject = 'django'"  # noqa: S608
 _SAVE_OWNER: Final = f"INSERT INTO {_OWNERS} (subject, name) VALUES ('django', %s)"  # noqa: S608
-_RENAME_OWNER: Final = f"UPDATE {_OWNERS} SET name = %s WHERE subject = 'django'"  # noqa: S608
+_ADOPT: Final = '"manage.py effactor runs adopt"'
 _WAY_OUT: Final = "a search_path does not separate runs, so give each deployment its own database"
 
 _checked_addresses: Final[set[str]] = set()
 
 
-class _Deployments(NamedTuple):
+class Deployments(NamedTuple):
     """The deployments in a database, each named by its schema.
 
     Attributes:
@@ -65,7 +65,7 @@ def check_once() -> None:
     connection = default_connection()
     was_closed = connection.connection is None
     try:
-        deployments = _read()
+        deployments = read()
     except db.OperationalError as error:
         raise StoreFailed("Django's default database", str(error)) from error
     finally:
@@ -79,19 +79,25 @@ def check_once() -> None:
 def check_before_migrate() -> None:
     """Refuse a new deployment before it has tables, which would put the owner in doubt."""
     if _may_be_shared():
-        _refuse_other_owner(_read())
+        _refuse_other_owner(read())
 
 
 def claim_after_migrate() -> None:
     """Save this deployment as the owner of the runs if it is the only one, or else check it."""
     if not _may_be_shared():
         return
-    deployments = _read()
+    deployments = read()
     if deployments.owner is None and deployments.migrated == [deployments.own]:
         _query(f"{_SAVE_OWNER} ON CONFLICT DO NOTHING RETURNING name", deployments.own)
-        deployments = _read()
+        deployments = read()
     _refuse_other_owner(deployments)
     _refuse_unknown_owner(deployments)
+
+
+def set_owner(schema: str) -> None:
+    """Save the deployment in *schema* as the owner of the runs, in place of any other."""
+    replacing = "ON CONFLICT (subject) DO UPDATE SET name = excluded.name"
+    _query(f"{_SAVE_OWNER} {replacing} RETURNING name", schema)
 
 
 def _may_be_shared() -> bool:
@@ -104,21 +110,20 @@ def _query(sql: str, *values: str) -> list[Any]:
         return list(cursor.fetchall())
 
 
-def _read() -> _Deployments:
+def read() -> Deployments:
     [[search_path, has_owners_table, migrated]] = _query(_READ_SCHEMAS)
     candidates = [schema for schema in search_path if schema in migrated] or search_path or [""]
     owners = _query(_READ_OWNER) if has_owners_table else []
-    return _Deployments(candidates[0], migrated, owners[0][0] if owners else None, has_owners_table)
+    return Deployments(candidates[0], migrated, owners[0][0] if owners else None, has_owners_table)
 
 
-def _refuse_other_owner(deployments: _Deployments) -> None:
+def _refuse_other_owner(deployments: Deployments) -> None:
     own = deployments.own
     if deployments.owner not in {None, own}:
-        rename = _RENAME_OWNER % _literal(own)
         raise ImproperlyConfigured(
             "the runs in this database belong to the deployment in the schema "
             f"{quoted(deployments.owner)}, and this one is in {quoted(own)}; {_WAY_OUT}; if the "
-            f"deployment has moved, run {rename}"
+            f"deployment has moved, run {_ADOPT}"
         )
     if deployments.owner is None and deployments.migrated and own not in deployments.migrated:
         raise ImproperlyConfigured(
@@ -127,16 +132,12 @@ def _refuse_other_owner(deployments: _Deployments) -> None:
         )
 
 
-def _refuse_unknown_owner(deployments: _Deployments) -> None:
+def _refuse_unknown_owner(deployments: Deployments) -> None:
     if deployments.owner is None and len(deployments.migrated) > 1:
         schemas = " and ".join(map(quoted, deployments.migrated))
         first = "" if deployments.has_owners_table else '"manage.py migrate", and then '
         raise ImproperlyConfigured(
             f"the deployments in the schemas {schemas} share the runs of this database; "
             f"{_WAY_OUT}; if this one, in {quoted(deployments.own)}, is to keep the runs, run "
-            f"{first}{_SAVE_OWNER % _literal(deployments.own)}"
+            f"{first}{_ADOPT}"
         )
-
-
-def _literal(text: str) -> str:
-    return "'" + text.replace("'", "''") + "'"

@@ -593,8 +593,32 @@ def test_a_second_deployment_with_another_search_path_is_refused(
     assert "share the runs" in project.effactor("worker", status=2)
     deploy_in(project, postgres_url, "production")
     listing = "django", "shell", "-c", f"{PRELUDE}durable.runs()"
-    [statement] = re.findall(r"INSERT INTO .*'production'\)", project.run(*listing, status=1))
-    sql(statement)
+    assert 'run "manage.py effactor runs adopt"' in project.run(*listing, status=1)
+    assert "in the schema 'production'" in project.effactor("runs", "adopt")
     project.run(*listing)
     deploy_in(project, postgres_url, "staging")
     assert "in the schema 'production'" in project.run(*listing, status=1)
+
+
+@pytest.mark.process
+def test_a_deployment_that_has_moved_adopts_its_runs_once_no_worker_is_alive(
+    project: Project, postgres_server: PostgresNode, postgres_url: str
+) -> None:
+    def sql(script: str) -> list[str]:
+        return postgres_server.sql(script, postgres_url)
+
+    sql("CREATE SCHEMA earlier")
+    deploy_in(project, postgres_url, "earlier")
+    assert 'run "manage.py migrate" first' in project.effactor("runs", "adopt", status=2)
+    project.migrate()
+    worker = project.start_worker()
+    block_until(lambda: sql("SELECT count(*) FROM effactor.effactor_replicas") == ["1"])
+    sql("ALTER SCHEMA earlier RENAME TO later")
+    deploy_in(project, postgres_url, "later")
+    assert 'run "manage.py effactor runs adopt"' in project.effactor("runs", "list", status=2)
+    assert "is alive" in project.effactor("runs", "adopt", status=2)
+    worker.terminate()
+    worker.wait(TIMEOUT)
+    adopted = json.loads(project.effactor("runs", "adopt", "--json"))
+    assert adopted == {"owner": "later", "former_owner": "earlier"}
+    project.effactor("runs", "list")
