@@ -10,7 +10,7 @@ import pytest
 from temporal_node import TemporalNode, new_temporal
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator
+    from collections.abc import AsyncIterator, Iterable, Iterator
 
     from temporalio.client import Client, WorkflowHistory
 
@@ -69,5 +69,10 @@ async def replay_histories(histories: Iterable[WorkflowHistory]) -> None:
     attributes = {"host": Mock(spec=WorkflowHost, admit=len), "__module__": RunWorkflow.__module__}
     subclass = type(RunWorkflow.__name__, (RunWorkflow,), attributes)
     replayer = Replayer(workflows=[workflow.defn(dynamic=True, sandboxed=False)(subclass)])
-    for history in histories:
-        await replayer.replay_workflow(history)
+
+    async def each_history() -> AsyncIterator[WorkflowHistory]:
+        for history in histories:
+            yield history
+
+    # Not `replay_workflow`, which leaves a generator open: a later test would get the warning.
+    await replayer.replay_workflows(each_history())
