@@ -69,8 +69,8 @@ _ENGINE_LOOP: Final = Fiber.start.__code__
 # The kinds of a fiber's frames that pass a result on without looking at it.
 _PASS_RESULT_ON: Final = frozenset(
     {kinds.LASH, kinds.CATCH, kinds.REFINE, kinds.OR_DEFECT}
-    | {kinds.ENSURE, kinds.ON_ERROR, kinds.ON_INTERRUPT, kinds.MASK, kinds.SCOPE}
-    | {kinds.NAMED, kinds.EFFECTS, kinds.SPAN}
+    | {kinds.ENSURE, kinds.RELEASE, kinds.ON_ERROR, kinds.ON_INTERRUPT}
+    | {kinds.MASK, kinds.SCOPE, kinds.NAMED, kinds.EFFECTS, kinds.SPAN}
 )
 
 _IN_A_RETURN: Final = 'write "return (yield from ...)"'

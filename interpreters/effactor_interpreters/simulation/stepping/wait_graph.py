@@ -25,7 +25,7 @@ from effactor.programs._program import Always, FlatMap
 from effactor_interpreters.fibers.coordination import WaitInLine
 from effactor_interpreters.fibers.endless_waits import EndlessWait, deadlock_of, waiter_name
 from effactor_interpreters.fibers.fork_and_join import ForkWait
-from effactor_interpreters.fibers.frames import ENSURE, branches_of
+from effactor_interpreters.fibers.frames import ENSURE, RELEASE, branches_of, finalizer_in
 from effactor_interpreters.fibers.phrases import join_phrases, phrase
 from effactor_interpreters.fibers.source_lines import frames_of, line_of
 from effactor_interpreters.fibers.user_code import is_user_file
@@ -317,9 +317,9 @@ def _held_resources_and_forks(fiber: Fiber) -> tuple[tuple[CoordinationHandle, .
         kind, payload, frames = frames
         # Look only at finalizer frames. If the fiber holds a permit, it has a pending finalizer
         # that will release the permit.
-        if kind != ENSURE:
+        if kind not in {ENSURE, RELEASE}:
             continue
-        finalizer, _ = payload
+        finalizer, _ = finalizer_in(kind, payload)
         if isinstance(finalizer, FlatMap):
             function: Any = finalizer.function
             release = function.program if isinstance(function, Always) else None

@@ -248,7 +248,7 @@ class Outages:
 def has_cleanup_around(waiting: Fiber) -> bool:
     """Return whether an error in this fiber would trigger a cleanup."""
     kinds = {kind for fiber in fiber_and_ancestors(waiting) for kind, _ in frames_of(fiber)}
-    return frames.ON_ERROR in kinds or frames.ENSURE in kinds
+    return not kinds.isdisjoint({frames.ON_ERROR, frames.ENSURE, frames.RELEASE})
 
 
 def _place_of(machine: Machine, step: DurableStep) -> str:
