@@ -8,9 +8,8 @@ from contextlib import suppress
 from datetime import datetime
 from typing import Final, Literal, NamedTuple, override
 
-from effactor._internal.quoting import quoted_name
 from effactor._internal.unix_time import utc_datetime
-from effactor.actors._addresses import inbox_address
+from effactor.cli._outbox import receiver_text
 from effactor.errors import Undecodable
 from effactor.programs._signals import is_reserved
 from effactor.traces import Trace, TraceRecord
@@ -209,16 +208,6 @@ class _DiagramRow(NamedTuple):
 # Parses the name of a step that sends a message: "<ask|tell> <receiver> <message class>". Only the
 # receiver may contain spaces.
 _SENDING_STEP: Final = re.compile(r"(?P<verb>ask|tell) (?P<receiver>a new \S+|.+(?= \S+$)).*")
-
-
-def receiver_text(path: str) -> str:
-    """Return the path of an actor unchanged, and words for the address of an inbox."""
-    inbox = inbox_address(path)
-    if inbox is None:
-        return path
-    if inbox.is_in_memory:
-        return f"the inbox of {inbox.run}, a run in memory"
-    return f"the inbox of the run {quoted_name(inbox.run)}"
 
 
 def _diagram_rows(run: str, events: list[JournalEvent]) -> Iterator[_DiagramRow]:

@@ -108,7 +108,7 @@ def _new_system(
     loaded_renames = None if renames is None else load(renames)
     loaded_codec = None if codec is None else load(codec)
     if store is not None:
-        # Imported here, because it loads the durable interpreter, which other runs do not need.
+        # Imported here, because it loads the stores, which other runs do not need.
         from effactor.cli._actor_stores import check_store
 
         check_store(store)

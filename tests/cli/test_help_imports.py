@@ -1,4 +1,4 @@
-"""`--help` is quick, because a command imports its interpreter only when it runs."""
+"""A command starts quickly, because it imports only what it needs, and only when it runs."""
 
 from __future__ import annotations
 
@@ -15,6 +15,7 @@ from effactor_interpreters.simulation.events.in_flight import DELIVERIES
 from effactor_interpreters.simulation.scenario.run import MAX_STEPS
 from effactor_interpreters.simulation.strategies import STRATEGIES
 from effactor_interpreters.storage.postgres_schema import DEFAULT_SCHEMA
+from effactor_interpreters.storage.sqlite import SqliteDatabase
 
 HELP_OF_EACH_COMMAND = """
 import contextlib, io, sys
@@ -41,6 +42,18 @@ show_help([], cli)
 def test_the_help_of_no_command_loads_an_interpreter() -> None:
     shown = subprocess.check_output([sys.executable, "-c", HELP_OF_EACH_COMMAND], encoding="utf-8")
     assert {"simulate", "runs check", "mailbox dead-letters drop"} <= set(shown.splitlines())
+
+
+@pytest.mark.process
+@pytest.mark.parametrize("group", ["actors", "outbox"])
+def test_the_commands_for_actors_load_no_runtime(group, tmp_path):
+    file = str(tmp_path / "shop.db")
+    SqliteDatabase(file)  # creates the tables
+    script = "import sys; from effactor.cli._main import main; main(); print(*sys.modules)"
+    command = [sys.executable, "-c", script, group, "list", file]
+    result, modules = subprocess.check_output(command, encoding="utf-8").splitlines()
+    assert result in {"no actors", "no entries"}
+    assert "effactor_interpreters.runtime" not in modules.split()
 
 
 @pytest.mark.parametrize(
