@@ -31,7 +31,7 @@ Rejected:
 from __future__ import annotations
 
 import dis
-from gc import get_referents
+from gc import get_referents, is_tracked
 from itertools import chain, count
 from traceback import walk_tb
 from types import BuiltinFunctionType, CodeType, FunctionType, ModuleType
@@ -234,27 +234,43 @@ def _functions_of(module: dict[str, Any]) -> Iterator[FunctionType]:
     """Yield the functions of a module, also those in classes, decorators and tables."""
     package = str(module.get("__name__")).partition(".")[0]
     seen: dict[int, object] = {id(module): module}  # holds the objects, so that no id is reused
-    pending = [(value, 0) for name, value in module.items() if name != "__builtins__"]
-    while pending:
-        value, wrappers = pending.pop()
-        kind = class_of(value)
-        if id(value) in seen or issubclass(kind, ModuleType):
-            continue
-        inside: list[object]
-        if kind is FunctionType:
-            if value.__globals__ is module:
-                yield value
-            inside = [*(value.__closure__ or ()), *value.__dict__.values()]
-        elif issubclass(kind, type):
+    values: list[object] = [value for name, value in module.items() if name != "__builtins__"]
+    while values:
+        found = _functions_and_classes_in(values, seen)
+        values = []
+        for value in found:
+            if class_of(value) is FunctionType:
+                if value.__globals__ is module:
+                    yield value
+                values += [*(value.__closure__ or ()), *value.__dict__.values()]
             # Compare only the package, because libraries give their classes a public `__module__`.
-            inside = list(value.__dict__.values()) if _package_of(value) == package else []
-        elif wrappers < _MAX_WRAPPERS:
-            pending += [(each, wrappers + 1) for each in get_referents(value)]
-            continue
-        else:
-            continue
-        seen[id(value)] = value
-        pending += [(each, 0) for each in inside]
+            elif _package_of(value) == package:
+                values += value.__dict__.values()
+
+
+def _functions_and_classes_in(values: list[object], seen: dict[int, object]) -> list[Any]:
+    """Return the functions and classes among *values* and their wrappers, and add them to *seen*.
+
+    A module may hold large tables, and this search delays the first simulation of each process.
+    So we take a whole level of wrappers at once, which leaves most of the work to C.
+    """
+    found: list[Any] = []
+    for depth in range(_MAX_WRAPPERS + 1):
+        # An object that the collector does not track, such as a string, holds no function.
+        level = {id(value): value for value in filter(is_tracked, values)}
+        wrappers: list[object] = []
+        for key, value in level.items():
+            if key in seen:
+                continue
+            kind = class_of(value)
+            if kind is FunctionType or issubclass(kind, type):
+                seen[key] = value
+                found.append(value)
+            elif not issubclass(kind, ModuleType):
+                wrappers.append(value)
+        if depth < _MAX_WRAPPERS:
+            values = get_referents(*wrappers)
+    return found
 
 
 def _code_with_set(module: dict[str, Any]) -> Iterator[CodeType]:
