@@ -81,6 +81,12 @@ _RESET = click.option(
 )
 @click.option("--time-limit", type=_SECONDS, metavar="SECONDS", help="Time limit for the search.")
 @click.option(
+    "--processes",
+    type=_COUNT,
+    default=1,
+    help="How many processes share the schedules. The runs must share no file or server.",
+)
+@click.option(
     "--html",
     type=click.Path(dir_okay=False, writable=True, path_type=Path),
     metavar="FILE",
@@ -106,6 +112,7 @@ def simulate(
     effactor simulate shop:never_oversold
     effactor simulate shop:oversells --schedules 10000 --seed 7 --strategy random
     effactor simulate shop:never_oversold --faults shop:CRASHES
+    effactor simulate shop:never_oversold --processes 4
     effactor simulate shop:never_oversold --schedules 1000000 --time-limit 600
 
     Exit status 1 means that a schedule failed.
@@ -139,6 +146,9 @@ def simulate(
             # These errors mean that an option is invalid. The scenario's own exceptions are
             # reported in the verdict, not raised.
             raise WrongInput(f"simulate: {error}") from None
+        except ChildProcessError as error:
+            console.error(f"effactor: {error}")
+            return FAILURE
         except KeyboardInterrupt:
             console.error(f"effactor: interrupted after {runs_so_far:,} of {schedules:,} schedules")
             return INTERRUPTED
@@ -185,6 +195,7 @@ def _request_of(scenario: Any, options: dict[str, Any]) -> SearchRequest:
             strategy=options["strategy"],
             max_steps=options["max_steps"],
             time_limit=options["time_limit"],
+            processes=options["processes"],
         )
     except (TypeError, ValueError) as error:
         raise WrongInput(str(error)) from None

@@ -19,6 +19,7 @@ if TYPE_CHECKING:
 pytestmark = pytest.mark.search
 
 RACE = """
+    import os, signal
     from effactor import Actor
     from effactor import program
     from effactor import free_sleep
@@ -63,6 +64,12 @@ RACE = """
 
     def interrupted(sim):
         raise KeyboardInterrupt
+
+
+    def loses_a_process(sim, parent=os.getpid()):
+        fine(sim)
+        if os.getpid() != parent:
+            signal.setitimer(signal.ITIMER_REAL, 1e-6)
 
 
     def timers(sim):
@@ -320,6 +327,24 @@ def test_the_other_arguments_of_explore_are_options_too(shell: Shell) -> None:
     assert result.out.startswith("Livelock: the run did not end after 2 steps")
 
 
+@pytest.mark.process
+def test_processes_share_the_schedules(shell: Shell) -> None:
+    options = "--strategy=random", "--schedules=20", "--processes=2"
+    result = shell.effactor("simulate", "race:fine", *options)
+    assert result.status == 0
+    assert "no failure in 20 runs" in result.out
+    assert "seed 0, 2 processes" in result.out
+
+
+@pytest.mark.process
+def test_a_lost_process_gets_one_line(shell: Shell) -> None:
+    result = shell.effactor("simulate", "race:loses_a_process", "--strategy=pos", "--processes=2")
+    assert result.status == 1
+    assert result.out == ""
+    assert result.err.startswith("effactor: a process of the search was killed by SIGALRM")
+    assert result.err.count("\n") == 1
+
+
 def test_a_failure_is_written_as_a_page(shell: Shell, tmp_path: Path) -> None:
     page = tmp_path / "failure.html"
     assert shell.effactor("simulate", "race:fine", "--html", str(page)).status == 0
@@ -343,6 +368,8 @@ def test_a_page_that_cannot_be_written_costs_nothing_else(shell: Shell) -> None:
         (["--strategy", "deviations(x)"], "strategy must be one of portfolio, "),
         (["--faults", "race:fine"], "faults must be Faults(...), as in Faults(crash=True), got <f"),
         (["--time-limit", "0"], "--time-limit"),
+        (["--processes", "0"], "--processes"),
+        (["--processes", "2", "--reset", "os:getpid"], "processes must be 1, got 2, because"),
         (["--redact", "("], "'(' is not a regular expression"),
         (["--html", "nowhere/at.html"], "there is no folder 'nowhere'"),
     ],

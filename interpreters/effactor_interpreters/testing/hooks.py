@@ -25,6 +25,7 @@ from effactor_interpreters.testing.options import (
     ini_settings,
     races_urls,
 )
+from effactor_interpreters.testing.plain_imports import PlainImports
 from effactor_interpreters.testing.regressions import change
 from effactor_interpreters.testing.selection import is_selection
 from effactor_interpreters.testing.server_options import without_passwords
@@ -59,6 +60,7 @@ def pytest_load_initial_conftests(
     early_config: pytest.Config, parser: pytest.Parser, args: list[str]
 ) -> Generator[None, object, object]:
     """Prepare `--races` before a `conftest.py` connects to SQLite, and then register the option."""
+    PlainImports.install(early_config)  # before a `conftest.py` imports effactor
     if not has_unknown_races(parser, args):
         result = yield
         add_races_option(parser, args)  # for `--help`

@@ -55,6 +55,13 @@ def _strategy(text: str) -> str:
     return text
 
 
+def _processes(text: str) -> int:
+    from effactor_interpreters.simulation.exploration.processes import MAX_PROCESSES
+
+    what = f"a whole number from 1 to {MAX_PROCESSES}"
+    return _reader(int, what, lambda number: 1 <= number <= MAX_PROCESSES)(text)
+
+
 # The parser for each setting. A setting such as "seed" is available as `--effactor-seed` on the
 # command line, and as `effactor_seed` in the configuration file.
 _PARSERS: Final[dict[str, Callable[[str], Any]]] = {
@@ -65,6 +72,7 @@ _PARSERS: Final[dict[str, Callable[[str], Any]]] = {
     "order": _reader(str, "'asyncio' or 'any'", lambda order: order in {"asyncio", "any"}),
     "max_delay": _reader(float, "a number of seconds from 0 to inf", lambda seconds: seconds >= 0),
     "jitter": _reader(float, "a fraction from 0 to 1", lambda fraction: 0 <= fraction <= 1),
+    "processes": _processes,
 }
 _HELP: Final = {
     "schedules": f"number of schedules to try for each explored test (default: {SCHEDULES})",
@@ -74,6 +82,7 @@ _HELP: Final = {
     "order": "order of ready tasks: asyncio or any (default: any)",
     "max_delay": "seconds by which calls may be late in one run (default: 1)",
     "jitter": "fraction of its time by which a sleep may be longer; 0 keeps the exact order",
+    "processes": "number of processes that share the schedules of each test (default: 1)",
 }
 _NUMBERS: Final = {
     "schedules": int,
@@ -81,6 +90,7 @@ _NUMBERS: Final = {
     "time_limit": float,
     "max_delay": float,
     "jitter": float,
+    "processes": int,
 }
 
 

@@ -35,6 +35,7 @@ from effactor_interpreters.simulation.exploration.explore import (
     failure_with_racers,
     run_search,
 )
+from effactor_interpreters.simulation.exploration.processes import why_one_process
 from effactor_interpreters.simulation.exploration.replay import replay_checked
 from effactor_interpreters.simulation.exploration.trials import Trials
 from effactor_interpreters.simulation.reports.explain import text_report
@@ -249,6 +250,8 @@ class ItemSearch:
 
         try:
             verdict = run_search(self._request(arguments), progress)
+        except ChildProcessError as error:
+            raise pytest.fail.Exception(str(error), pytrace=False) from None
         except (TypeError, ValueError) as error:
             # `_request` raises these errors for invalid arguments, which we report as a mistake in
             # the test's mark. But the arguments were fine if a run has already finished. And an
@@ -286,9 +289,18 @@ class ItemSearch:
             strategy=given["strategy"],
             max_steps=given["max_steps"],
             time_limit=given["time_limit"],
+            processes=self._processes(given["processes"], conditions),
         )
         # A limit that comes from pytest-timeout is no wish for a longer analysis.
         return replace(request, keeps_step_budget=self._settings.get("time_limit") is None)
+
+    def _processes(self, wanted: int, conditions: Conditions) -> int:
+        """Return *wanted*, or 1 if this test needs that: one setting serves all tests."""
+        check_count("explore", "processes", wanted)
+        if wanted > 1 and (reason := why_one_process(conditions)):
+            self._finding.notes.append(f"some tests were explored in one process, because {reason}")
+            return 1
+        return wanted
 
     def _failure_in(self, verdict: Verdict) -> SimulationFailure | None:
         """Return the verdict's failure, if any. Note untested faults for the session summary."""

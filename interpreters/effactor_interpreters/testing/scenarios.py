@@ -14,6 +14,7 @@ from __future__ import annotations
 
 import asyncio
 import inspect
+import os
 import shutil
 import sys
 from contextlib import contextmanager, nullcontext
@@ -309,6 +310,16 @@ def _empty_tmp_path(item: Internals) -> None:
             path.unlink()
 
 
+def _use_own_tmp_path(item: Internals) -> None:
+    """Give a forked process of the search its own `tmp_path`, next to that of the test."""
+    definition = item._request._fixture_defs.get("tmp_path")
+    if definition is not None:
+        shared, *rest = definition.cached_result
+        own = shared.with_name(f"{shared.name}-{os.getpid()}")
+        own.mkdir(mode=0o700, exist_ok=True)
+        definition.cached_result = own, *rest
+
+
 class AsyncFixtures:
     """A pytest plugin that runs the async fixtures of a simulated test inside the simulation.
 
@@ -406,9 +417,13 @@ class WithFixtures:
         self.__name__: str = item.name
         self._item = item
         self._needs_thread = _needs_thread(item)
+        self._pid = os.getpid()
 
     def __call__(self, sim: Simulation) -> Any:
         item: Internals = self._item
+        if self._pid != os.getpid():
+            self._pid = os.getpid()
+            _use_own_tmp_path(item)
         call = sim._call_in_thread if self._needs_thread else _call_here
         with fixtures(item, sim, call):
             declare_test(item.obj)

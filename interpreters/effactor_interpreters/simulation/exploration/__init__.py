@@ -3,6 +3,8 @@
 * `explore`: `explore`, its defaults, `Verdict` and `SimulationFailure`; the share of runs that are
   audited
 * `search_loop`: proposes and runs schedules until one fails, or a limit is reached
+* `processes`: shares the schedules of a search among processes, and counts their runs in order
+* `helper_process`: forks one such process, and makes sure that it ends
 * `trials`: runs or repeats one schedule; the warm-up; turns the garbage collector off
 * `audit`: runs a schedule twice to find nondeterminism, and guesses its cause
 * `announcing`: prints a failure as soon as it is found, and the progress of its analysis

@@ -12,6 +12,8 @@ from effactor_interpreters.simulation.choices.script import (
 from effactor_interpreters.simulation.strategies.strategy import Proposal, Strategy
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
     from effactor_interpreters.simulation.scenario.recording import RecordedChoices
 
 
@@ -36,6 +38,10 @@ class Sampling(Strategy):
         """End the search if the first run had no choices and no randomness."""
         if self._runs <= 0:
             self.exhausted: bool = not run.widths and not run.drew
+
+    @override
+    def split(self, seeds: Sequence[int]) -> list[Strategy]:
+        return [type(self)(seed) for seed in seeds]
 
 
 class RandomWalk(Sampling):

@@ -17,17 +17,15 @@ only helps against one kind of rate limiter.
 
 from __future__ import annotations
 
-import gc
 import os
 import pickle
 import signal
-import stat
 import sys
 import threading
 import traceback
 import warnings
 from collections.abc import Callable, Generator, Iterator
-from contextlib import contextmanager, redirect_stderr, redirect_stdout, suppress
+from contextlib import contextmanager, suppress
 from functools import partial
 from itertools import count
 from math import ceil
@@ -40,6 +38,7 @@ from typing import TYPE_CHECKING, Any, Final, Generic, TypeVar, override
 from weakref import WeakValueDictionary
 
 from effactor_interpreters.hosts.exit_status import describe_exit
+from effactor_interpreters.simulation.internals.forking import isolate_child
 from effactor_interpreters.testing.races.comparing.blocked_sockets import real_sockets
 
 if TYPE_CHECKING:
@@ -70,8 +69,6 @@ _MACOS_ADVICE = (
     "they look up proxies or Kerberos credentials; start pytest with no_proxy='*' "
     "PGGSSENCMODE=disable OBJC_DISABLE_INITIALIZE_FORK_SAFETY=YES, or in a Linux container"
 )
-
-_FILES = frozenset((stat.S_IFREG, stat.S_IFDIR, stat.S_IFCHR))
 
 
 class Inherited(Generic[Given]):
@@ -221,27 +218,14 @@ class ChildProcess(Generic[Given, Message]):
 
 def _serve(pipe: Connection, work: Callable[[Given, Callable[[Message], None]], None]) -> None:
     try:
-        # Never collect objects inherited from the parent: their finalizers might delete its files.
-        gc.freeze()
         signal.signal(signal.SIGINT, signal.SIG_IGN)  # the parent decides when the child ends
         signal.signal(signal.SIGTERM, signal.default_int_handler)
-        signal.set_wakeup_fd(-1)
-        nowhere = os.open(os.devnull, os.O_RDWR)
-        kinds = dict(_open_descriptors())
-        for descriptor in kinds.keys() - {pipe.fileno()}:
-            # Point stdout, stderr, and inherited sockets and pipes to /dev/null. Otherwise a
-            # database driver could send a disconnect message, which would close the parent's
-            # connection too.
-            if descriptor in {1, 2} or kinds[descriptor] not in _FILES:
-                os.dup2(nowhere, descriptor)
-            elif kinds[descriptor] == stat.S_IFREG:
-                _reopen(descriptor)
+        isolate_child({pipe.fileno()}, may_change_files=True)
         pipe.send(None)
         warnings.simplefilter("ignore")
-        with redirect_stdout(os.fdopen(nowhere, "w")) as text, redirect_stderr(text):
-            while True:  # until the parent sends SIGTERM or closes the pipe
-                given = pipe.recv()
-                pipe.send(_end_of(partial(work, given, pipe.send)))
+        while True:  # until the parent sends SIGTERM or closes the pipe
+            given = pipe.recv()
+            pipe.send(_end_of(partial(work, given, pipe.send)))
     finally:
         os._exit(0)
 
@@ -252,31 +236,6 @@ def _end_of(work: Callable[[], None]) -> _End:
     except Exception:
         return _End(f"effactor has failed:\n{traceback.format_exc()}")
     return _End("")
-
-
-def _open_descriptors() -> Iterator[tuple[int, int]]:
-    """Yield each open file descriptor with its file type, such as `stat.S_IFREG`."""
-    for descriptor in map(int, os.listdir("/dev/fd")):  # noqa: PTH208 - only the names count
-        with suppress(OSError):  # the descriptor that `listdir` itself used is already closed
-            yield descriptor, stat.S_IFMT(os.fstat(descriptor).st_mode)
-
-
-def _reopen(descriptor: int) -> None:
-    """Reopen an inherited file under the same descriptor number.
-
-    Otherwise the child would share the parent's file position, and keep the parent's file lock
-    alive.
-    """
-    # Windows has no `fcntl`. This module must still be importable there, so that we can report that
-    # `--races` is unsupported.
-    import fcntl
-
-    with suppress(OSError):  # reopening fails if the file's permissions have changed
-        access = fcntl.fcntl(descriptor, fcntl.F_GETFL) & os.O_ACCMODE
-        own = os.open(f"/dev/fd/{descriptor}", access | os.O_APPEND)
-        os.lseek(own, os.lseek(descriptor, 0, os.SEEK_CUR), os.SEEK_SET)
-        os.dup2(own, descriptor)
-        os.close(own)
 
 
 @contextmanager
