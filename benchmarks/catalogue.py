@@ -30,6 +30,7 @@ MODULES: Final = {
     "long-runs": "long_runs",
     "starting": "starting",
     "neighbors": "neighbors",
+    "wide": "wide.figures",
     "processes": "processes",
     "hosts": "hosts",
     "durable": "durable",

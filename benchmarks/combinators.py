@@ -55,7 +55,7 @@ def again(times: int, part: Callable[[], Program[Any, Any]]) -> Do[None, Any]:
         yield from part()
 
 
-async def _repeated(times: int, part: Callable[[], Awaitable[Any]]) -> None:
+async def repeated(times: int, part: Callable[[], Awaitable[Any]]) -> None:
     for _ in range(times):
         await part()
 
@@ -73,7 +73,7 @@ async def _compared(
     """
 
     def case(name: str, part: Callable[[], Coroutine[Any, Any, object]]) -> Case:
-        return Case(name, operations, partial(_repeated, operations, part))
+        return Case(name, operations, partial(repeated, operations, part))
 
     return await compare(
         effort,
@@ -95,8 +95,8 @@ async def at_once(effort: Effort, system: ActorSystem) -> Row:
 
     measured = await compare(
         effort,
-        Case("ours", rounds * BRANCHES, partial(_repeated, rounds, ours)),
-        Case("asyncio", rounds * BRANCHES, partial(_repeated, rounds, theirs)),
+        Case("ours", rounds * BRANCHES, partial(repeated, rounds, ours)),
+        Case("asyncio", rounds * BRANCHES, partial(repeated, rounds, theirs)),
     )
     what = "gather of 1,000 asks, against asyncio.gather"
     return overhead(TOPIC, what, measured, "ours", "asyncio", 1.1)

@@ -12,6 +12,7 @@ import os
 import shutil
 import sys
 import sysconfig
+from asyncio.subprocess import DEVNULL, PIPE
 from pathlib import Path
 from resource import RUSAGE_CHILDREN, getrusage
 from statistics import median
@@ -108,13 +109,23 @@ async def _sample() -> tuple[float, float, float]:
 
 
 async def _milliseconds(*arguments: str) -> float:
+    before = seconds_of_children()
+    await run_python(*arguments)
+    return 1e3 * (seconds_of_children() - before)
+
+
+def seconds_of_children() -> float:
+    """Return the CPU time of all child processes that have ended."""
+    usage = getrusage(RUSAGE_CHILDREN)
+    return usage.ru_utime + usage.ru_stime
+
+
+async def run_python(*arguments: str) -> None:
     environment = {k: v for k, v in os.environ.items() if k != "PYTHONDONTWRITEBYTECODE"}
-    before = getrusage(RUSAGE_CHILDREN)
     process = await asyncio.create_subprocess_exec(
-        sys.executable, *arguments, stdout=asyncio.subprocess.DEVNULL, env=environment
+        sys.executable, *arguments, stdout=DEVNULL, stderr=PIPE, env=environment
     )
-    if await process.wait():
-        msg = f"python {' '.join(arguments)} failed"
+    _, errors = await process.communicate()
+    if process.returncode:
+        msg = f"python {' '.join(arguments)} failed: {errors.decode()}"
         raise AssertionError(msg)
-    after = getrusage(RUSAGE_CHILDREN)
-    return 1e3 * (after.ru_utime - before.ru_utime + after.ru_stime - before.ru_stime)

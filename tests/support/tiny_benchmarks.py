@@ -38,7 +38,7 @@ COMMANDS: Final = {
     ],
     "durable": [
         *_topics("durable busy-runs checkpoints inboxes on_postgres commits replicas"),
-        *_topics("check jobs queues progress temporal"),
+        *_topics("check jobs queues progress temporal wide"),
     ],
     "durable/own_database": _topics("transactions django run_pages"),
     "databases": [
@@ -54,7 +54,7 @@ COMMANDS: Final = {
 
 
 DEAR_COMMANDS: Final = _topics(
-    "django replicas on_postgres queues kafka transactions databases stacks"
+    "django replicas on_postgres queues kafka transactions databases stacks wide"
 )
 """Each takes over ten seconds even in its tiny size, so only the campaign runs them."""
 

@@ -1,0 +1,27 @@
+"""The rows of the topic `wide`."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Final
+
+from benchmarks.measuring import Effort, Row
+from benchmarks.wide import commands, interpreters, methods
+
+SECTIONS: Final = (
+    interpreters.live,
+    methods.of_coroutines,
+    methods.of_threads,
+    interpreters.simulated,
+    interpreters.dry,
+    interpreters.durable,
+    methods.of_persistent_actors,
+    commands.rows,
+)
+
+
+async def rows(effort: Effort) -> list[Row]:
+    # Not in the folder for temporary files, which may be in memory.
+    with TemporaryDirectory(prefix=".bench-", dir=".") as folder:
+        return [row for section in SECTIONS for row in await section(effort, Path(folder))]
