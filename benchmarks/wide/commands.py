@@ -39,7 +39,7 @@ _STEPS: Final = 3
 _LINES: Final = 10
 
 
-async def rows(effort: Effort, folder: Path) -> list[Row]:
+async def processes(effort: Effort, folder: Path) -> list[Row]:
     """Time the start of each command, and the whole of those that need no server."""
     effort = replace(effort, repetitions=1)
 

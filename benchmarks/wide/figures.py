@@ -17,7 +17,7 @@ SECTIONS: Final = (
     interpreters.dry,
     interpreters.durable,
     methods.of_persistent_actors,
-    commands.rows,
+    commands.processes,
 )
 
 
