@@ -12,8 +12,10 @@ from dataclasses import dataclass
 from statistics import median
 
 from benchmarks.measuring import MICRO, TIME_MARGIN, Effort, Row, at_least, at_most
+from benchmarks.simulated_workloads import RAFT_FAULTS, asking, raft
 from effactor import Actor, ActorRef, Do, Message, free_ask, handler, program, pure
 from effactor.errors import AskFailed
+from effactor.faults import Faults
 from effactor.interpreters import Simulation, Verdict, explore, simulate
 
 TOPIC = "simulator"
@@ -80,7 +82,25 @@ async def rows(effort: Effort) -> list[Row]:
     return [
         Row(TOPIC, what, median(speeds), "a second", detail, at_least(850, TIME_MARGIN)),
         *await _costs(effort),
+        _orders_a_second(effort, "20 programs with 20 asks each", asking(20, 20)),
+        _orders_a_second(effort, "200 programs with 2 asks each", asking(200, 2)),
+        _orders_a_second(effort, "Raft on UDP with faults", raft, RAFT_FAULTS),
     ]
+
+
+def _orders_a_second(
+    effort: Effort, what: str, scenario: Callable[[Simulation], None], faults: Faults | None = None
+) -> Row:
+    """Measure the default search on a larger test."""
+    schedules = effort.times(30)
+    gc.collect()
+    begin = time.process_time()
+    verdict = explore(scenario, schedules, faults=faults)
+    speed = verdict.runs / (time.process_time() - begin)
+    if not verdict.ok:
+        raise AssertionError(verdict)
+    detail = f"{verdict.steps // verdict.runs:,} steps each"
+    return Row(TOPIC, f"schedules of {what}", speed, "a second", detail)
 
 
 async def _costs(effort: Effort) -> list[Row]:
@@ -89,7 +109,7 @@ async def _costs(effort: Effort) -> list[Row]:
     def nothing(sim: Simulation) -> None:
         sim.run_all([pure(1), pure(2)])
 
-    def asking(asks: int) -> Callable[[Simulation], None]:
+    def two_asking(asks: int) -> Callable[[Simulation], None]:
         def scenario(sim: Simulation) -> None:
             inventory = sim.spawn(Inventory, "inventory")
             sim.run_all([looking(inventory, asks), looking(inventory, asks)])
@@ -110,7 +130,7 @@ async def _costs(effort: Effort) -> list[Row]:
         return median(seconds), steps
 
     fixed, _ = await cost(nothing)
-    (few, some), (many, more) = await cost(asking(5)), await cost(asking(25))
+    (few, some), (many, more) = await cost(two_asking(5)), await cost(two_asking(25))
     each = f"{some} steps in {few * MICRO:.0f} us, {more} in {many * MICRO:.0f} us"
     one_more = (many - few) / (more - some) * MICRO
     return [

@@ -77,7 +77,7 @@ class Wait(Pause):
     It also records which actor the handler is waiting for, as the `Link` protocol requires.
     """
 
-    __slots__ = ("end", "error", "message", "target", "timer", "value", "worker")
+    __slots__ = ("end", "error", "message", "on_done", "target", "timer", "value", "worker")
 
     def __init__(self, target: Cell | None, message: object) -> None:
         self.cell: Waiter | None = None
@@ -86,6 +86,7 @@ class Wait(Pause):
         self.message: object = message
         self.timer: TimerHandle | None = None
         self.end: tuple[Cell, int] | None = None
+        self.on_done: Callable[[object], object] | None = None  # set by the simulator
         self.value: object = None
         self.error: BaseException | None = None
         self.finished: bool = False
@@ -103,6 +104,8 @@ class Wait(Pause):
 
     def _finish(self) -> None:
         self.finished = True
+        if self.on_done is not None:
+            self.on_done(self)
         if self.target is not None:
             self.target.system.settled_ask_count += 1
         if self.timer is not None:
@@ -191,7 +194,7 @@ async def outcome(reply: Reply) -> Any:
 class FiberWait:
     """The reply object for an ask made by a program. Settling it resumes the program's fiber."""
 
-    __slots__ = ("end", "fiber", "message", "target", "timer", "worker")
+    __slots__ = ("end", "fiber", "message", "on_done", "target", "timer", "worker")
 
     def __init__(self, fiber: Fiber[Sender], target: Cell, message: object) -> None:
         self.fiber: Fiber[Sender] | None = fiber
@@ -200,6 +203,7 @@ class FiberWait:
         self.message: object = message
         self.timer: TimerHandle | None = None
         self.end: tuple[Cell, int] | None = None
+        self.on_done: Callable[[object], object] | None = None  # set by the simulator
 
     def done(self) -> bool:
         """Return whether the reply is settled or the sender has stopped waiting."""
@@ -209,6 +213,8 @@ class FiberWait:
         """End the wait and return the waiting fiber, or None if the wait had already ended."""
         fiber = self.fiber
         self.fiber = None
+        if self.on_done is not None:
+            self.on_done(self)
         self.target.system.settled_ask_count += 1
         if self.timer is not None:
             self.timer.cancel()

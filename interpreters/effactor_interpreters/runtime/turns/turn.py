@@ -14,6 +14,7 @@ Invariants:
 
 * From `take_turn` to `end_turn` the cell has a driver. Each step of the driver has the cell as the
   current task, and the cell's context variables.
+* Each way into or out of IDLE calls `system.on_turn_change`, if that is set.
 * Each turn ends with `end_turn` or `halt`. Nothing leads out of STOPPED.
 * A driver catches a handler's exceptions. An exception that escapes a driver ends the process.
 * A driver that is on the stack is not in `system.pool`, so the pool's length is the remaining
@@ -199,6 +200,7 @@ class TurnScheduler(Protocol):
     cells_are_tasks: bool  # whether asyncio accepts an actor's cell as the current task
     pool: list[Driver]
     time_slice: TimeSlice
+    on_turn_change: Callable[[Any], object] | None
 
     def clock(self) -> float:
         """Return the time of a monotonic clock, in seconds."""
@@ -271,7 +273,10 @@ class TurnTaker(Generic[S]):
     def enqueue(self) -> None:
         """Put the actor into the run queue."""
         self.state = QUEUED
-        self.system.make_ready(self)
+        system = self.system
+        if system.on_turn_change is not None:
+            system.on_turn_change(self)
+        system.make_ready(self)
 
     def run_turn(self) -> None:
         """Handle waiting messages or resume the suspended handler. The run queue calls this."""
@@ -292,6 +297,8 @@ class TurnTaker(Generic[S]):
         driver = pool.pop() if pool else system.new_driver()
         self.driver = driver
         self.state = RUNNING
+        if system.on_turn_change is not None:  # not `_change_state`, because every ask comes here
+            system.on_turn_change(self)
         try:
             waited = self.variables.run(as_task, self, system.loop, driver.send, request)
         except BaseException as error:
@@ -330,7 +337,7 @@ class TurnTaker(Generic[S]):
         This is for callers that run the handlers themselves instead of using `take_turn`.
         """
         if self.state != STOPPED:
-            self.state = RUNNING
+            self._change_state(RUNNING)
         self.driver = driver
 
     def end_turn(self) -> None:
@@ -338,16 +345,23 @@ class TurnTaker(Generic[S]):
         self.driver = None
         if self.state != STOPPED:
             self.state = IDLE
+            if self.system.on_turn_change is not None:
+                self.system.on_turn_change(self)
             if self.mailbox is not None:
                 self.check_mailbox()
 
     def become_idle(self) -> None:
         """Become idle even if messages are waiting. The caller must arrange to wake the actor."""
-        self.state = IDLE
+        self._change_state(IDLE)
 
     def halt(self) -> None:
         """Mark the actor as stopped. Code that is running, such as `on_stopped`, still finishes."""
-        self.state = STOPPED
+        self._change_state(STOPPED)
+
+    def _change_state(self, state: int) -> None:
+        self.state = state
+        if self.system.on_turn_change is not None:
+            self.system.on_turn_change(self)
 
     def cut_off(self) -> Driver | None:
         """Detach and return the driver, so that the handler never resumes. The caller closes it."""
@@ -366,7 +380,7 @@ class TurnTaker(Generic[S]):
     def pause(self) -> None:
         """Mark the actor as suspended, because its handler is waiting."""
         if self.state != STOPPED:
-            self.state = SUSPENDED
+            self._change_state(SUSPENDED)
 
     def _suspend(self, driver: Driver, waited: Any) -> None:
         """Arrange to resume the handler when *waited* completes, as `asyncio.Task` would."""
@@ -461,7 +475,7 @@ class TurnTaker(Generic[S]):
         # Mark an idle actor as running, so that none of its handlers starts during the call.
         is_turn = self.state in {IDLE, QUEUED}
         if is_turn:
-            self.state = RUNNING
+            self._change_state(RUNNING)
         try:
             if self.system.cells_are_tasks:
                 self.variables.run(as_task, self, self.system.loop, function, argument)

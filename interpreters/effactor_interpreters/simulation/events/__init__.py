@@ -3,6 +3,7 @@
 * `events`: the kinds of events, and their default order
 * `replica_paths`: on which replica the source or the target of an event runs
 * `in_flight`: which messages and replies may overtake each other, also with `delivery="network"`
+* `ready_events`: keeps those that may happen next from step to step
 * `packets`: what arrives at a socket, over TCP or UDP
 * `packet_words`: the first readable words of a packet, for reports
 * `timers`: which timers may fire out of order, within `jitter` and `max_delay`

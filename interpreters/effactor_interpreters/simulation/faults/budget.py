@@ -18,6 +18,8 @@ from effactor_interpreters.simulation.faults.events import (
 )
 
 if TYPE_CHECKING:
+    from collections.abc import Iterable
+
     from effactor_interpreters.simulation.choices.conditions import Conditions
     from effactor_interpreters.simulation.faults.crashes import Crashes
     from effactor_interpreters.simulation.faults.events import FaultHistory, FaultState
@@ -62,6 +64,10 @@ class FaultBudget:
             return False
         most = None if self._faults is None else self._faults._most.get(kind)
         return most is None or self._spent.get(kind, 0) < most
+
+    def allowed(self, kinds: Iterable[Kind]) -> list[Kind]:
+        """Return those of *kinds* of which the budget allows one more fault."""
+        return [kind for kind in kinds if kind in self.permitted and self.allows(kind)]
 
     def may_affect(self, kind: Kind, target: str) -> bool:
         """Return whether faults of this kind are allowed to affect *target*."""

@@ -78,10 +78,11 @@ class _Route:
     line: list[SentDatagram] = field(default_factory=list[SentDatagram])
 
     def send(self, data: bytes) -> None:
-        is_cut = self.network.is_cut(self.sender, self._receiving_actor())
+        receiver = self._receiving_actor(self._receiver())
+        is_cut = self.network.is_cut(self.sender, receiver)
         self.line.append(SentDatagram(data, self.network.counters.steps, is_lost=is_cut))
         if len(self.line) == 1:
-            self._expect_first()
+            self._expect_first(receiver)
 
     def _receiver(self) -> DatagramSocket | None:
         # Of several sockets that share an address by `SO_REUSEADDR`, the newest gets the datagram.
@@ -90,24 +91,22 @@ class _Route:
                 return each
         return None
 
-    def _receiving_actor(self) -> Owner | None:
-        receiver = self._receiver()
+    def _receiving_actor(self, receiver: DatagramSocket | None) -> Owner | None:
         if receiver is None:
             return self.network.last_owner_at(socket.SOCK_DGRAM, self.address)
         return receiver.actor
 
-    def _expect_first(self) -> None:
+    def _expect_first(self, receiver: Owner | None) -> None:
         label = self.network.label
         words = News.DATA.sentence(here=label(self.address), there=label(self.origin))
         packet = Datagram("", words, 0, is_remote=True, line=self.line)
-        self._describe(packet, self.line[0])
+        self._describe(packet, self.line[0], receiver)
         source = path_of_owner(self.sender)
-        target = path_of_owner(self._receiving_actor())
+        target = path_of_owner(receiver)
         self.network.expect(source, target, {packet: partial(self._arrive, packet)})
 
-    def _describe(self, packet: Datagram, sent: SentDatagram) -> None:
+    def _describe(self, packet: Datagram, sent: SentDatagram, receiver: Owner | None) -> None:
         packet.size = len(sent.data)
-        receiver = self._receiving_actor()
         if self.sender is not None or receiver is not None:
             packet.data = sent.data[:SHOWN_BYTES]
             source = path_of_owner(self.sender)
@@ -115,11 +114,12 @@ class _Route:
 
     def _arrive(self, packet: Datagram) -> None:
         sent = self.line.pop(0)
-        if self.line:
-            self._expect_first()
-        # Update the packet, because the fault `reorder` may have put another datagram first.
-        self._describe(packet, sent)
         receiver = self._receiver()
+        actor = self._receiving_actor(receiver)
+        if self.line:
+            self._expect_first(actor)
+        # Update the packet, because the fault `reorder` may have put another datagram first.
+        self._describe(packet, sent, actor)
         if receiver is None or sent.is_lost or self.network.is_cut(self.sender, receiver.actor):
             packet.is_lost = True
         else:

@@ -149,14 +149,16 @@ class ProductionOrder:
         due = self._due(options)
         if not due:
             return min(_firings(options), key=lambda firing: firing.timer)
-        direct = next(filter(self._is_direct, due), None)
+        new = [event for event in due if event.order[1] > self._events_before_step]
+        direct = next(filter(self._is_direct, new), None)
         if direct is not None:
             if self._direct_steps < _SLICE_STEPS or not isinstance(direct, MessageArrival):
                 self._direct_steps += 1
                 return direct
             self._next_slices[direct.source] = self._rounds + _ROUNDS_WITHOUT_SLICE
         self._direct_steps = 0
-        oldest = min(due, key=self._position)
+        positions = [event.order[1] or self._position(event) for event in due]
+        oldest = due[positions.index(min(positions))]
         if self._position(oldest) > self._last_event_of_round:
             self._rounds += 1
             self._last_event_of_round = self._counters.events
@@ -179,12 +181,10 @@ class ProductionOrder:
         return event.order[1] or self._inbox_positions.get(event.target, 0)
 
     def _is_direct(self, event: SimulatedEvent) -> bool:
-        """Return whether, in production, the previous step would run this event directly.
+        """Return whether, in production, the previous step would run this new event directly.
 
         That means as a plain function call, without waiting in a queue.
         """
-        if event.order[1] <= self._events_before_step:
-            return False
         if isinstance(event, MessageArrival):
             has_slice = self._next_slices.get(event.source, 0) <= self._rounds
             return event.kind == "ask" and has_slice

@@ -34,9 +34,11 @@ Invariants:
 from __future__ import annotations
 
 import random
+from bisect import bisect_left
 from collections import defaultdict
 from math import ceil, sqrt
-from typing import TYPE_CHECKING, Final, NamedTuple, Protocol, TypeVar
+from operator import attrgetter
+from typing import TYPE_CHECKING, Final, NamedTuple, Protocol, TypeVar, cast
 
 from effactor_interpreters.simulation.choices.script import event_label, without_digits
 from effactor_interpreters.simulation.events.packets import packet_of
@@ -99,14 +101,15 @@ class _Circumstances(NamedTuple):
     @staticmethod
     def of(offer: FaultEvent, events: Sequence[SimulatedEvent]) -> _Circumstances:
         """Describe *offer*. *events* are those that could happen instead."""
-        fault = offer.fault
-        if fault.place != "step":
-            return _Circumstances(fault.kind, without_digits(fault.target))
-        involved = (each for each in events if fault.target in {each.source, each.target})
+        kind = offer.fault_kind
+        target = offer.target
+        if offer.place != "step":
+            return _Circumstances(kind, without_digits(target))
+        involved = (each for each in events if target in {each.source, each.target})
         event = offer.about or next(involved, events[0])
         packet = packet_of(event)
         what = event_label(event) if packet is None else packet.topic
-        return _Circumstances(fault.kind, what, event.target == fault.target)
+        return _Circumstances(kind, what, event.target == target)
 
 
 def _weight(count: float) -> float:
@@ -124,11 +127,12 @@ def _fading() -> float:
     return 1 / (age * age)
 
 
-def _split(options: Sequence[SimulatedEvent]) -> tuple[list[SimulatedEvent], list[FaultEvent]]:
+def _split(options: Sequence[SimulatedEvent]) -> tuple[Sequence[SimulatedEvent], list[FaultEvent]]:
     """Separate the events from the offers of faults, which follow them in *options*."""
-    events = [each for each in options if not each.is_fault]
-    offers = [each for each in options[len(events) :] if isinstance(each, FaultEvent)]
-    return events, offers
+    if not options[-1].is_fault:
+        return options, []
+    first = bisect_left(options, True, key=attrgetter("is_fault"))  # noqa: FBT003
+    return options[:first], cast("list[FaultEvent]", options[first:])
 
 
 class FirstOffers:
@@ -196,7 +200,7 @@ class _Anywhere:
         self, offers: Sequence[FaultEvent], events: Sequence[SimulatedEvent]
     ) -> FaultEvent | None:
         for offer in offers:
-            if offer.fault.kind != self._kind:
+            if offer.fault_kind != self._kind:
                 continue
             circumstances = _Circumstances.of(offer, events)
             fading = _fading()
@@ -231,13 +235,13 @@ class _AtRate:
     ) -> FaultEvent | None:
         if not self._has_begun() or self._uniform() >= self._rate:
             return None
-        offered: dict[Recorded, None] = {offer.fault.kind: None for offer in offers}
+        offered: dict[Recorded, None] = {offer.fault_kind: None for offer in offers}
         kinds: list[Recorded] = [kind for kind in offered if kind in self._kinds]
         if not kinds:
             return None
         # Choose the kind first. Otherwise the many possible partitions would crowd out the others.
         kind = _one_of(kinds, self._uniform)
-        return _one_of([offer for offer in offers if offer.fault.kind == kind], self._uniform)
+        return _one_of([offer for offer in offers if offer.fault_kind == kind], self._uniform)
 
 
 class Swarm:

@@ -15,9 +15,11 @@ from __future__ import annotations
 
 import random
 from itertools import takewhile
+from math import inf
 from operator import attrgetter
 from typing import TYPE_CHECKING, Final, override
 
+from effactor_interpreters.simulation.choices.ranking import FEW_OPTIONS, RankedOptions
 from effactor_interpreters.simulation.events.events import (
     SCENARIO,
     Arrival,
@@ -55,6 +57,8 @@ class Priorities:
         self.uniform: Callable[[], float] = random.Random(seed).random
         self._drawn: dict[object, float] = {}
         self._early = 0
+        self._ranked = RankedOptions[float]()
+        self._ranked_by_target: dict[str, set[SimulatedEvent]] = {}
 
     def __call__(self, position: int, options: Sequence[SimulatedEvent]) -> int:
         """Choose the event with the highest priority."""
@@ -66,44 +70,78 @@ class Priorities:
         ):
             # Redraw all priorities. Otherwise a repeating timer could starve a low-priority event.
             drawn.clear()
+            self._ranked.clear()
             self._early = 0
-        best = 0
-        highest = -1.0
-        for index, event in enumerate(options):
-            if event.is_variant:
-                # Skip an event's variants, such as the arrival of half a packet. If each variant
-                # drew its own priority, a packet would have several chances to win, and would
-                # hardly ever be delayed.
-                continue
-            key = event.key
-            priority = drawn.get(key)
-            if priority is None:
-                priority = drawn[key] = draw()
-            if priority > highest:
-                best = index
-                highest = priority
+        unranked = self._ranked.unranked(options)
+        ranks, lasting = self._rank(unranked)
+        _, best = self._ranked.lowest(options, unranked, ranks)
         chosen = options[best]
+        if len(options) > FEW_OPTIONS:
+            self._keep(lasting)
         del drawn[chosen.key]
+        self._ranked.forget(chosen)
         if type(chosen) is Arrival:
             # The chosen event is a packet's arrival. Pick one of its variants at random, such as
             # the whole packet or only a part.
-            ways = [way for way in chosen.ways if way in options]
+            ways = [way for way in chosen.ways if way is chosen or way in options]
             return options.index(ways[int(draw() * len(ways))]) if len(ways) > 1 else best
         if type(chosen) is TakingFromInbox and chosen.cell.own_router is not None:
             best = self._any_worker(best, options)
         if type(chosen) is Firing:
             self._early += chosen.is_early
-            for event in options:
+            for event in unranked:
                 if type(event) is Firing and not event.timer.is_work:
                     drawn.pop(event.key, None)
-        target = chosen.target
-        # Redraw the priorities of the other events for the same actor, which raced with the chosen
-        # event.
-        if target != SCENARIO:
-            for event in options:
-                if event.target == target:
-                    drawn.pop(event.key, None)
+        if chosen.target != SCENARIO:
+            self._forget_racers(chosen, options, unranked)
         return best
+
+    def _rank(self, events: Sequence[SimulatedEvent]) -> tuple[list[float], list[SimulatedEvent]]:
+        """Return the ranks of *events*, and the events whose ranks have lasted or will last."""
+        drawn = self._drawn
+        ranks: list[float] = []
+        lasting: list[SimulatedEvent] = []
+        for event in events:
+            if event.is_variant:
+                # Skip an event's variants, such as the arrival of half a packet. If each variant
+                # drew its own priority, a packet would have several chances to win, and would
+                # hardly ever be delayed.
+                ranks.append(inf)
+                lasting.append(event)
+                continue
+            key = event.key
+            if key in drawn:
+                lasting.append(event)
+            else:
+                drawn[key] = self.uniform()
+            ranks.append(-drawn[key])
+        return ranks, lasting
+
+    def _keep(self, events: Sequence[SimulatedEvent]) -> None:
+        for event in events:
+            self._ranked.keep(event, inf if event.is_variant else -self._drawn[event.key])
+            if event in self._ranked:
+                self._ranked_by_target.setdefault(event.target, set()).add(event)
+
+    def _forget_racers(
+        self,
+        chosen: SimulatedEvent,
+        options: Sequence[SimulatedEvent],
+        unranked: Sequence[SimulatedEvent],
+    ) -> None:
+        """Have the other options for the same actor draw again: they raced with *chosen*."""
+        target = chosen.target
+        for event in unranked:
+            if event.target == target:
+                self._drawn.pop(event.key, None)
+        ranked = self._ranked_by_target.get(target)
+        if ranked is None:
+            return
+        ranked.discard(chosen)
+        for event in ranked.intersection(options) if ranked else ():
+            ranked.remove(event)
+            self._drawn.pop(event.key, None)
+            self._ranked.forget(event)
 
     def _any_worker(self, first: int, options: Sequence[SimulatedEvent]) -> int:
         """Choose at random which worker of a pool takes a message, and return that option's index.

@@ -1,0 +1,156 @@
+"""What the simulator keeps from step to step is what a walk over all pending events would find."""
+
+from __future__ import annotations
+
+import asyncio
+import cProfile
+from collections import Counter
+from contextlib import suppress
+
+import pytest
+from effort import SEED, scaled
+from simulation.generated import generated
+from simulation.runtime import campaign
+
+from effactor import Actor, actormethod, free_ask, free_tell, gather, program
+from effactor.errors import Deadlock
+from effactor.faults import Faults
+from effactor.interpreters import explore
+from effactor_interpreters.simulation.choices.ranking import RankedOptions
+from effactor_interpreters.simulation.events.events import Return
+from effactor_interpreters.simulation.events.in_flight import EventsInFlight
+from effactor_interpreters.simulation.stepping.simulated_world import running_world
+
+FAULTS = Faults(3, restart=True, pause=True, drop=True, duplicate=True, reorder=True, lasting=1)
+CONDITIONS = [{}, {"faults": FAULTS}, {"delivery": "network", "max_delay": 5}]
+
+
+def found_by_walk(under_way):
+    found = [e for e in under_way.kept.unordered if type(e) is not Return or not e.reply.done()]
+    for line in under_way._queues.lines.values():
+        first = next((each for each in line if not each.is_cancelled()), None)
+        if first and first.enabled() and (first.urgent or first.cell not in under_way._unstashed):
+            found.append(first)
+    return sorted(found, key=lambda event: event.order)
+
+
+@pytest.fixture
+def agreements(monkeypatch):
+    """Counts the steps at which the kept events were right (True) and wrong (False)."""
+    counts = Counter()
+    ready = EventsInFlight.ready
+
+    def compared(self, held):
+        events = ready(self, held)
+        turns = running_world().turns
+        firsts = sorted((line[0] for line in turns.lines.values()), key=lambda turn: turn.order[1])
+        counts[self.kept.events == found_by_walk(self) and turns.firsts == firsts] += 1
+        return events
+
+    monkeypatch.setattr(EventsInFlight, "ready", compared)
+    return counts
+
+
+@pytest.mark.search
+def test_no_notice_is_missing_in_generated_scenarios(agreements):
+    for seed in range(SEED, SEED + scaled(18)):
+        verdict = explore(generated(seed, set(), clients=8), 4, seed, **CONDITIONS[seed % 3])
+        # A stashed message may wait for ever.
+        assert verdict.ok or isinstance(verdict.failure.error, Deadlock), str(verdict)
+    assert set(agreements) == {True}
+
+
+@pytest.mark.search
+@pytest.mark.parametrize("scenario", campaign.SCENARIOS, ids=lambda each: each.__name__)
+def test_no_notice_is_missing_in_the_scenarios_of_the_runtime(agreements, scenario):
+    report = campaign.campaign(scenario, min(scaled(2), 100), SEED)
+    assert set(agreements) == {True}
+    assert report.failure is None, report.explain()
+
+
+class Shop(Actor):
+    @actormethod
+    def count(self) -> int:
+        return 1
+
+    @actormethod
+    async def nap(self) -> None:
+        await asyncio.sleep(0.01)
+
+
+@program
+def asking(shop):
+    yield from free_ask(shop, Shop.count())
+    yield from free_ask(shop, Shop.count())
+
+
+@program
+def telling(shop):
+    yield from free_tell(shop, Shop.count())
+    yield from free_ask(shop, Shop.count())
+
+
+def branching(shop):
+    return gather([telling(shop), asking(shop)])
+
+
+def crowd(workflow, size):
+    def scenario(sim):
+        shops = [sim.spawn(Shop) for _ in range(size // 5)]
+        sim.run_all([workflow(shops[number % len(shops)]) for number in range(size)])
+
+    return scenario
+
+
+@pytest.mark.search
+def test_no_notice_is_missing_if_tasks_give_up_their_asks(agreements):
+    async def scenario(sim):
+        shop = await sim.system.spawn(Shop)
+
+        async def client(seconds):
+            with suppress(TimeoutError):
+                async with asyncio.timeout(seconds):
+                    await shop.ask(Shop.nap())
+
+        await asyncio.gather(*map(client, [1, 0.005, 0.01, 0.015, 0.02]))
+
+    assert explore(scenario, 20).ok
+    assert set(agreements) == {True}
+
+
+def chosen_events(monkeypatch, scenario, conditions):
+    """Return the key of each step's event in a short default search."""
+    keys = []
+    remove = EventsInFlight.remove
+
+    def recording(self, event):
+        keys.append(event.key)
+        remove(self, event)
+
+    with monkeypatch.context() as patches:
+        patches.setattr(EventsInFlight, "remove", recording)
+        assert explore(scenario, 12, SEED, **conditions).ok
+    return keys
+
+
+@pytest.mark.search
+@pytest.mark.parametrize("conditions", [{}, {"delivery": "network"}], ids=str)
+@pytest.mark.parametrize("workflow", [telling, branching])
+def test_a_search_tries_the_same_orders_if_it_keeps_no_ranks(monkeypatch, workflow, conditions):
+    with_ranks = chosen_events(monkeypatch, crowd(workflow, 15), conditions)
+    monkeypatch.setattr(RankedOptions, "keep", lambda *_: None)
+    assert chosen_events(monkeypatch, crowd(workflow, 15), conditions) == with_ranks
+
+
+def calls_of_a_step(scenario):
+    with cProfile.Profile() as profile:
+        verdict = explore(scenario, 4)  # one run of each member of the portfolio
+    assert verdict.ok
+    return sum(entry.callcount for entry in profile.getstats()) / verdict.steps
+
+
+@pytest.mark.search
+@pytest.mark.parametrize("workflow", [asking, telling])
+def test_a_step_among_150_programs_takes_hardly_more_calls_than_among_15(workflow):
+    calls_of_a_step(crowd(workflow, 5))  # imports modules
+    assert calls_of_a_step(crowd(workflow, 150)) < 1.3 * calls_of_a_step(crowd(workflow, 15))
