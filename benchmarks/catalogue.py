@@ -36,6 +36,7 @@ MODULES: Final = {
     "durable": "durable",
     "busy-runs": "busy_runs",
     "checkpoints": "checkpoints",
+    "values": "stored_values",
     "check": "checking",
     "inboxes": "inboxes",
     "on_postgres": "on_postgres",

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 # `_HASH_CACHE_FIELD` public:
 # https://github.com/python-attrs/attrs/blob/26.1.0/src/attr/_make.py
 ATTRS_HASH: Final = "_attrs_cached_hash"
-_NOT_STATE: Final = frozenset(
+NOT_STATE: Final = frozenset(
     {
         # msgspec caches a struct's hash in the private slot `__msgspec_cached_hash__`. We must skip
         # that slot by name for as long as msgspec lists it in `__slots__`:
@@ -78,13 +78,13 @@ def undeclared_attributes(
     attributes: dict[str, object] = {}
     if cls.__dictoffset__:  # its instances have a `__dict__`
         for name, content in vars(value).items():
-            if name in fields or name in _NOT_STATE:
+            if name in fields or name in NOT_STATE:
                 continue
             is_cache = type(getattr(cls, name, None)) is cached_property
             if not is_cache:
                 attributes[name] = content
     for name, slot in slots.items():
-        if name in fields or name in _NOT_STATE or slot is _OBJECT_OF_ATTRIBUTE_ERROR:
+        if name in fields or name in NOT_STATE or slot is _OBJECT_OF_ATTRIBUTE_ERROR:
             continue
         content = getattr(value, name, NO_DEFAULT)
         # An unset member of a C type reads as None. We skip it, because restoring it as None is not
@@ -101,7 +101,7 @@ def can_be_attribute(name: str, cls: Any) -> bool:
     Dunder names and names that would shadow a method are unsafe, because setting them could change
     which code runs.
     """
-    if name in _NOT_STATE or (name.startswith("__") and name.endswith("__")):
+    if name in NOT_STATE or (name.startswith("__") and name.endswith("__")):
         return False
     member: object = members_of(cls).get(name)
     # A slot or a property is safe, because it cannot be shadowed. It has a `__set__` method, so it
@@ -115,13 +115,16 @@ def set_attributes(
     instance: object, attributes: Mapping[str, object], slots: Mapping[str, MemberDescriptorType]
 ) -> None:
     """Set attributes without calling any `__setattr__` or property."""
+    variables: Any = None  # the `__dict__`, which an instance with slots may lack
     for name, content in attributes.items():
         if content is NO_DEFAULT:
             continue
         if name in slots:
             slots[name].__set__(instance, content)
-        else:
-            object.__getattribute__(instance, "__dict__")[name] = content
+            continue
+        if variables is None:
+            variables = object.__getattribute__(instance, "__dict__")
+        variables[name] = content
 
 
 class SkipInitSubclass:

@@ -75,5 +75,8 @@ def shown_fields(value: object) -> list[tuple[str, Any]] | None:
 
 def _values(value: object, names: tuple[str, ...]) -> list[tuple[str, object]]:
     """Return `(name, value)` for each of the named attributes that is set."""
-    pairs = [(name, getattr(value, name, _ABSENT)) for name in names]
-    return [(name, content) for name, content in pairs if content is not _ABSENT]
+    return [
+        (name, content)
+        for name in names
+        if (content := getattr(value, name, _ABSENT)) is not _ABSENT
+    ]

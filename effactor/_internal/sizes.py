@@ -1,11 +1,14 @@
 """Find out that a value is too large to encode, without encoding it.
 
 JSON and digests write a part once for each place in which it occurs. So 30 lists that each hold the
-next one twice, as a few lines of YAML with aliases make them, take gigabytes. msgspec and pydantic
-cannot be stopped while they write. We visit each distinct part once instead, and add up the sizes.
+next one twice, as a few lines of YAML with aliases make them, take gigabytes. We visit each
+distinct part once instead, and add up the sizes.
 
 The result is a lower bound, so a value that fits is never refused. It covers containers and the
 `Attributes` of objects. Any other object counts as one byte.
+
+A measurement costs more than many an encoding. So an encoder that can be stopped first tries to
+write the value within a small budget, and measures only a value that needs more.
 """
 
 from __future__ import annotations
@@ -34,8 +37,8 @@ attributes of a class that declares no fields.
 
 _MAX_REPEATED_BYTES: Final = 16 << 20
 # Shorter texts, such as the keys of rows, are shared by accident. Each counts as a new text.
-_SHORTEST_REPEATED_TEXT: Final = 100
-_LARGEST_SHORT_INTEGER: Final = 10**_SHORTEST_REPEATED_TEXT
+SHORTEST_REPEATED_TEXT: Final = 100
+_LARGEST_SHORT_INTEGER: Final = 10**SHORTEST_REPEATED_TEXT
 _SHORT: Final = frozenset({float, bool, NoneType})
 _TEXTS: Final = (str, bytes, bytearray)
 _COLLECTIONS: Final = (list, tuple, set, frozenset, deque)
@@ -103,7 +106,7 @@ class _Measurement:
             cls: Any = type(part)  # pyright: ignore[reportUnknownVariableType]
             if cls in _SHORT or (cls is int and abs(part) < _LARGEST_SHORT_INTEGER):
                 self._total += 1
-            elif cls is str and len(part) < _SHORTEST_REPEATED_TEXT:
+            elif cls is str and len(part) < SHORTEST_REPEATED_TEXT:
                 self._total += len(part) + 1
             elif cls is int:
                 self._add_long_integer(part)

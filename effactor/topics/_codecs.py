@@ -277,22 +277,35 @@ class Codec:
             return False
 
     def _round_trip(
-        self, name: str, message: object, max_bytes: int | None = None
+        self,
+        name: str,
+        message: object,
+        max_bytes: int | None = None,
+        decoded: Mapping[bytes, object] | None = None,
     ) -> tuple[bytes, Any]:
-        """Encode *message* as the type *name*. Return its JSON, and the copy decoded from that."""
-        if reason := why_too_large(
-            message, max_bytes, attributes="declared", opaque_classes=self._conversions
-        ):
-            raise Unencodable(message, reason)
-        writers, read = self._formats[name]
+        """Encode *message* as the type *name*. Return its JSON, and the copy decoded from that.
+
+        *decoded* has unchanged copies by their JSON, which we then need not decode again.
+        """
+        writers, read, write_if_small = self._formats[name]
+        # A value that was written within a small budget need not be measured.
+        small = None if write_if_small is None else write_if_small(message)
+        if small is not None and max_bytes is not None and len(small) > max_bytes:
+            small = None
+        is_measured = False
         # If all encoders fail, we report the first one's error. That is usually msgspec's error,
         # which has the most detail.
         first_reason = ""
         cause: Exception | None = None
         for write in writers:
+            data = small if write is writers[0] else None
+            if data is None and not is_measured:
+                self._refuse_too_large(message, max_bytes)
+                is_measured = True
             try:
-                data = write(message)
-                copy = read(data)
+                if data is None:
+                    data = write(message)
+                copy = decoded[data] if decoded and data in decoded else read(data)
                 reason = why_changed(message, copy)
                 if not reason:
                     return data, copy
@@ -310,6 +323,12 @@ class Codec:
                 cause = cause or error
             first_reason = first_reason or reason
         raise Unencodable(message, first_reason + self._hint) from cause
+
+    def _refuse_too_large(self, message: object, max_bytes: int | None) -> None:
+        if reason := why_too_large(
+            message, max_bytes, attributes="declared", opaque_classes=self._conversions
+        ):
+            raise Unencodable(message, reason)
 
     def decode(self, encoded: Encoded) -> Any:
         """Decode a message.

@@ -195,3 +195,26 @@ def test_a_run_of_format_6_continues_and_logs_the_change(caplog: pytest.LogCaptu
 
     run()
     assert f"the run 'r' continues, although {CHANGED}" in caplog.text
+
+
+async def count_rows(rows: list[list[int]], changes: bool) -> int:
+    if changes:
+        rows[-1][0] += 1
+    return len(rows)
+
+
+@program
+def count_twice() -> Do[int, Any]:
+    rows = [[number] for number in range(500)]
+    yield from free_call(count_rows, rows, changes=False)
+    calls.append("unchanged")
+    return (yield from free_call(count_rows, rows, changes=True))
+
+
+@on_engines("simulated")
+async def test_a_change_in_a_large_argument_is_found(engine: Engine) -> None:
+    calls.clear()
+    async with engine.process(count_twice) as durable:
+        with pytest.raises(RunStuck, match="`count_rows` has changed its arguments"):
+            await durable.run(count_twice(), id=engine.id)
+    assert "unchanged" in calls

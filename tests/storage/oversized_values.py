@@ -161,6 +161,9 @@ async def main(store, name):
             "topic": lambda name: system.run_free(free_publish(NEWS, Pair(VALUES[name], None))),
             "codec": lambda name: encode(Codec(Pair), VALUES[name]),
             "uncompared in a codec": lambda name: encode(Codec(Cached), Cached(VALUES[name])),
+            "message with an id": lambda name: shelf.ask(
+                Shelf.ignore(VALUES[name]), options=SendOptions(id="ignore")
+            ),
         }
         for border, attempt in borders.items():
             print(border, flush=True)  # noqa: T201
@@ -169,8 +172,9 @@ async def main(store, name):
         print("exception", flush=True)  # noqa: T201
         assert await durable.run(step_raises(name), id="raises") == "refused"
         print("message", flush=True)  # noqa: T201
-        options = SendOptions(id="ignore")
-        assert await shelf.ask(Shelf.ignore(VALUES[name]), options=options) == "ignored"
+        assert await shelf.ask(Shelf.ignore(VALUES[name])) == "ignored"
+        options = SendOptions(id="ignore")  # the refused message has not used it up
+        assert await shelf.ask(Shelf.ignore(None), options=options) == "ignored"
         print("dedup", flush=True)  # noqa: T201
         Request([Cached(VALUES[name])])
         Request([Plain(VALUES[name])])

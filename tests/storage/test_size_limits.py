@@ -99,7 +99,6 @@ def test_only_repeated_parts_limit_a_message_and_a_digest():
         Codec(Row).encode(repeated)
     with pytest.raises(Unencodable, match="occur several times take over 16 MiB"):
         Values().digest(repeated)
-    assert "16 MiB" in Values().why_not_comparable(repeated)
 
 
 def test_a_registered_class_counts_as_its_encoding():

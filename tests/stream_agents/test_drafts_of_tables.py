@@ -126,3 +126,15 @@ def test_the_spare_copies_of_many_keys_do_not_pile_up() -> None:
         draft.assign(str(key), ["x" * 100_000])
         commit(draft)
     assert len(draft.store.spares.by_key) <= 3
+
+
+def test_a_value_that_is_checked_twice_is_decoded_once() -> None:
+    draft = draft_of(list[str])
+    draft.assign("a", ["x"])
+    draft.encoded()
+    _, first = draft.store.spares.by_key["a"]
+    draft.encoded()
+    assert draft.store.spares.by_key["a"][1] is first
+    draft.get("a").append("y")
+    draft.encoded()
+    assert draft.store.spares.by_key["a"][1] == ["x", "y"]

@@ -38,7 +38,7 @@ COMMANDS: Final = {
     ],
     "durable": [
         *_topics("durable busy-runs checkpoints inboxes on_postgres commits replicas"),
-        *_topics("check jobs queues progress temporal wide"),
+        *_topics("values check jobs queues progress temporal wide"),
     ],
     "durable/own_database": _topics("transactions django run_pages"),
     "databases": [

@@ -206,8 +206,9 @@ class Draft:
 
         Encoding also makes a copy, which we keep for the next event of the key *spare_for*.
         """
+        spare = None if spare_for is None else self.store.spares.by_key.get(spare_for)
         try:
-            json, copy = self.store.table.values.round_trip(value)
+            json, copy = self.store.table.values.round_trip(value, spare)
         except Unencodable:
             return None  # not an error yet: the agent may fix the value before the event ends
         if spare_for is not None:

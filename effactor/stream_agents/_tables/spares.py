@@ -1,7 +1,9 @@
 """`Spares`: decoded copies of recently used values, so that the next event need not decode them.
 
 To check that a value can be stored, we decode its new JSON. That copy is just what the key's next
-event needs, so we keep it as a *spare*.
+event needs, so we keep it as a *spare*. An event that replies is checked before its reply and again
+at its commit, and the second check uses the spare too. A decoded list of records is thousands of
+new objects, and their number decides how often Python collects garbage.
 
 Invariants:
 

@@ -119,10 +119,16 @@ class ValueCodec:
         data, _ = self.round_trip(value)
         return data
 
-    def round_trip(self, value: Any) -> tuple[bytes, Any]:
-        """Return `json_of(value)`, and a new object that was decoded from that JSON."""
+    def round_trip(
+        self, value: Any, spare: tuple[bytes, object] | None = None
+    ) -> tuple[bytes, Any]:
+        """Return `json_of(value)`, and an object that was decoded from that JSON.
+
+        That object is new, unless the JSON is that of *spare*, an earlier result of this method.
+        """
+        decoded = None if spare is None else {b"[%b]" % spare[0]: [spare[1]]}
         try:
-            data, (copy,) = self._codec._round_trip("list", [value])
+            data, (copy,) = self._codec._round_trip("list", [value], None, decoded)
         except Unencodable as error:
             raise Unencodable(value, f"{self._where}: {error.reason}") from error
         return data[1:-1], copy

@@ -64,7 +64,10 @@ _ENTRIES: Final[dict[Any, type[Any]]] = {
     abc.MutableMapping: dict,
     OrderedDict: OrderedDict,
 }
-_write_with_msgspec: Final = msgspec.json.Encoder().encode
+_ENCODER: Final = msgspec.json.Encoder()
+_write_with_msgspec: Final = _ENCODER.encode
+# The buffers that `_write_if_small` tries. The last is less than a value's repeated parts may take.
+_BUFFER_SIZES: Final = (1 << 10, 1 << 14, 1 << 18, 1 << 21)
 
 
 class JsonFormat(NamedTuple):
@@ -74,10 +77,12 @@ class JsonFormat(NamedTuple):
         writers: Alternative encoders, fastest first. If one fails on a value or does not preserve
             it, the codec tries the next.
         read: Decodes the output of any of the writers.
+        write_if_small: Like the first writer, but returns None if that would fail or write much.
     """
 
     writers: tuple[Callable[[Any], bytes], ...]
     read: Callable[[bytes], Any]
+    write_if_small: Callable[[Any], bytes | None] | None = None
 
 
 class Formats:
@@ -114,7 +119,7 @@ class Formats:
         def read(text: bytes) -> Any:
             return general.read(text) if search.may_find_in(text) else fastest.read(text)
 
-        return JsonFormat(fastest.writers, read)
+        return fastest._replace(read=read)
 
     def shape_of(self, annotation: Any) -> Shape:
         """Return the converter for *annotation*, preferring any registered custom functions."""
@@ -324,7 +329,28 @@ def _fastest_format(annotation: Any, shape: Shape, general: JsonFormat) -> JsonF
             except Exception:
                 raise error from None
 
-    return JsonFormat((_write_with_msgspec, *general.writers), read)
+    return JsonFormat((_write_with_msgspec, *general.writers), read, _write_if_small)
+
+
+def _write_if_small(value: Any) -> bytes | None:
+    """Write *value* with msgspec, which has no limit of its own, into a buffer that cannot grow.
+
+    A `bytearray` refuses to be resized while it has a view:
+    https://docs.python.org/3/library/stdtypes.html#memoryview.release
+    """
+    for size in _BUFFER_SIZES:
+        buffer = bytearray(size)
+        view = memoryview(buffer)
+        try:
+            _ENCODER.encode_into(value, buffer)
+        except BufferError:
+            continue
+        except Exception:  # the caller measures the value before it looks for the cause
+            return None
+        finally:
+            view.release()
+        return bytes(buffer)
+    return None
 
 
 def _converted(cls: type[Any], conversion: Conversion) -> Shape:

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 from effactor._internal.fields import fields
 from effactor._internal.quoting import class_of, quoted
 from effactor.actors._methods import is_method_message, message_classes, name_of_message
+from effactor.topics._errors import Unencodable
 from effactor_interpreters.runtime.state.chosen_ids import used_id_error
 from effactor_interpreters.storage.values import is_same_digest
 from effactor_interpreters.storage.values.values import undecodable
@@ -22,7 +23,10 @@ if TYPE_CHECKING:
 
 
 def fingerprint_of(envelope: MessageEnvelope, values: Values) -> str:
-    """Return the fingerprint of the message as it was sent, before any middleware replaced it."""
+    """Return the fingerprint of the message as it was sent, before any middleware replaced it.
+
+    Raise `Unencodable` if its sender has chosen its id, and it is too large to be compared.
+    """
     message = envelope.message
     cls = class_of(message)
     name = values.name(cls)
@@ -36,7 +40,14 @@ def fingerprint_of(envelope: MessageEnvelope, values: Values) -> str:
             with_owners = values.has_methods(fields(message))
         elif own_methods:
             name = name_of_message(cls)
-    return f"{name} {values.loose_digest(message, with_owners=with_owners)}"
+    try:
+        digest = values.loose_digest(
+            message, with_owners=with_owners, refuses_too_large=envelope.is_id_chosen
+        )
+    except Unencodable as error:
+        reason = f"a message with an id must be compared with its repetitions, but {error.reason}"
+        raise values.unencodable(message, f"{reason}, or send it without an id") from None
+    return f"{name} {digest}"
 
 
 def why_no_repetition(

@@ -32,11 +32,13 @@ The modules:
 * `exception_classes`: substitutes for an exception's class that is local, or not imported
 * `omitted`: the placeholder for a part of an exception that could not be stored
 * `digests`: what a value's hash covers, which decides when two arguments count as the same
+* `snapshots`: tells whether a value has changed, without encoding it
 * `display`: a stored value as text for readers, without its class and its hidden fields
 
 Invariants:
 
-- `dumps` decodes what it wrote, so it accepts nothing that this code cannot read.
+- `dumps` accepts nothing that this code cannot read. It decodes each part that could fail, and a
+  sample of each class: see `writing`.
 - Reading checks the type of each part before it uses the part. It looks into the dicts of loaded
   modules, and imports only public modules of effactor. The only user code that it calls is: default
   factories, `__hash__` and `__eq__` of keys, the registered `decode`, the functions in `renames=`,
@@ -55,11 +57,13 @@ from __future__ import annotations
 from effactor_interpreters.storage.values.class_names import is_loaded, unloaded_modules
 from effactor_interpreters.storage.values.digests import is_same_digest
 from effactor_interpreters.storage.values.display import shown
+from effactor_interpreters.storage.values.snapshots import Snapshot
 from effactor_interpreters.storage.values.values import STORED_VALUE, Values, from_json, is_too_new
 from effactor_interpreters.storage.values.vocabulary import ValueExtension
 
 __all__ = [
     "STORED_VALUE",
+    "Snapshot",
     "ValueExtension",
     "Values",
     "from_json",

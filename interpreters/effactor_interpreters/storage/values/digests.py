@@ -17,24 +17,29 @@ string that names those classes. A digest without that part matches by the rest.
 A value of a registered type is represented by its encoding. We encode it twice, and if the results
 differ, as with encryption, the string contains only its class.
 
-Rejected: using such a value's attributes instead. They may contain a nonce too. And a short secret
+A value may repeat its parts so often that its string would take gigabytes. So we count what we have
+written, and once that is much, we measure the whole value: see `effactor._internal.sizes`.
+
+Rejected: the attributes of a registered value. They may contain a nonce too. And a short secret
 can be guessed from its hash, but not from its ciphertext.
 """
 
 from __future__ import annotations
 
 import inspect
+import sys
 from collections import Counter, defaultdict
 from enum import Enum
-from functools import lru_cache, partial
+from functools import cached_property, lru_cache, partial
 from hashlib import blake2b
 from types import BuiltinMethodType, GenericAlias, MethodType, ModuleType
-from typing import TYPE_CHECKING, Any, NamedTuple, final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
 
 from effactor._internal.declared import NO_DEFAULT, declared_fields
 from effactor._internal.exception_parts import take_apart
-from effactor._internal.fields import fields
+from effactor._internal.fields import fields, names_of
 from effactor._internal.quoting import class_of
+from effactor._internal.sizes import SHORTEST_REPEATED_TEXT
 from effactor._internal.subclasses import as_builtin_value
 from effactor.actors._methods import is_method_message
 from effactor.actors._run_inbox import RunInbox
@@ -56,8 +61,21 @@ from effactor_interpreters.storage.values.vocabulary import MAX_DEPTH
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from effactor._internal.subclasses import BuiltinBase
+    from effactor.topics._codecs import Conversion
     from effactor.topics._renames import Renames
+    from effactor_interpreters.storage.values.forms import Form
     from effactor_interpreters.storage.values.vocabulary import Vocabulary
+
+    Describe = Callable[["Digester", Any], str]
+
+# We measure a value when we have written this many characters. It is less than the repeated parts
+# may take, so each value that repeats too much is measured.
+_MAX_UNMEASURED: Final = 4 << 20
+
+
+class _TooLarge(BaseException):
+    """Ends the string of a value. A user's code must not be blamed for it, so it is no error."""
 
 
 @final
@@ -74,6 +92,7 @@ class Digester:
         unloaded: The stored names of the classes that the string needs, and that are not loaded.
         has_methods: Whether the value contains the message of an `@actormethod`.
         too_large: Why the string has only the class of the value, or "".
+        size: The characters written, where a part counts once for each level that it is in.
     """
 
     def __init__(
@@ -84,13 +103,11 @@ class Digester:
         names_owners: bool = False,
         rewrite: Callable[[str], str] | None = None,
     ) -> None:
-        self.has_methods: bool = False
+        self._forget_findings()
         self.too_large: str = ""
-        self.uncovered: list[str] = []
-        self.has_inbox: bool = False
-        self.defaulted: set[str] = set()
-        self.varying: list[str] = []
-        self.unloaded: list[str] = []
+        self.size: int = 0
+        self._max_size: int = _MAX_UNMEASURED
+        self._root: object = None
         self._keeps_defaults = keeps_defaults
         self._rewrite = rewrite
         self._vocabulary = vocabulary
@@ -100,62 +117,90 @@ class Digester:
         self._renames = classes.renames
         self._enclosing: set[int] = set()  # ids of the containers we are inside, to detect cycles
 
-    def text(self, value: Any) -> str:
+    def _forget_findings(self) -> None:
+        self.has_methods: bool = False
+        self.uncovered: list[str] = []
+        self.has_inbox: bool = False
+        self.defaulted: set[str] = set()
+        self.varying: list[str] = []
+        self.unloaded: list[str] = []
+
+    def text(self, value: object) -> str:
         """Return the canonical string for *value*."""
+        self._root = value
+        try:
+            return self._text(value)
+        except _TooLarge:
+            self._forget_findings()
+            return f"<{self._name(class_of(value))}>"
+
+    def _text(self, value: Any) -> str:
         cls = type(value)  # pyright: ignore[reportUnknownVariableType]
-        if cls is int:
-            return hex(value)
-        if value is None or cls is bool:
-            return repr(value)
-        if cls is float:
+        if cls is str and id(value) not in self._shared_names:
+            text = ascii(value if self._rewrite is None else self._rewrite(value))
+        elif cls is int:
+            text = hex(value)
+        elif cls is float:
             return repr(value + 0.0)  # adding 0.0 normalizes -0.0, which equals 0.0
+        elif value is None or cls is bool:
+            return repr(value)
+        else:
+            return self._compound(value)
+        if len(text) >= SHORTEST_REPEATED_TEXT:
+            self._count(text)
+        return text
+
+    def _compound(self, value: object) -> str:
         identity = id(value)
         if identity in self._shared_names:
             return f"<{self._shared_names[identity]}>"
-        if cls is str:
-            return ascii(value if self._rewrite is None else self._rewrite(value))
-        if identity in self._enclosing or len(self._enclosing) > MAX_DEPTH:
+        enclosing = self._enclosing
+        if identity in enclosing or len(enclosing) > MAX_DEPTH:
             self.uncovered.append(f"a value that contains itself, or has over {MAX_DEPTH} levels,")
             return "..."
-        if not self._enclosing:
-            self.too_large = self._vocabulary.why_too_large(value)
-            if self.too_large:
-                return f"<{self._name(class_of(value))}>"
-        self._enclosing.add(identity)
+        enclosing.add(identity)
         try:
-            return self._compound(value)
+            text = _describer_of(self._vocabulary, class_of(value))(self, value)
         except Exception:  # a user's property, `__getattr__` or `encode` function may raise
-            return self._opaque(value)
+            text = self._opaque(value)
         finally:
-            self._enclosing.remove(identity)
+            enclosing.remove(identity)
+        self._count(text)
+        return text
+
+    def _count(self, text: str) -> None:
+        self.size += len(text)
+        if self.size > self._max_size:
+            self._max_size = sys.maxsize
+            self.too_large = self._vocabulary.why_too_large(self._root)
+            if self.too_large:
+                raise _TooLarge
 
     def _opaque(self, value: object) -> str:
         self.uncovered.append(f"a {type(value).__name__}")
         self.has_inbox |= type(value) is RunInbox
         return f"<{self._name(type(value))}>"
 
-    def _compound(self, value: Any) -> str:
+    def _sequence(self, items: Any) -> str:
+        return f"{type(items).__name__}({','.join(map(self._text, items))})"
+
+    def _mapping(self, entries: Any) -> str:
+        pairs = [f"tuple({self._text(key)},{self._text(item)})" for key, item in entries.items()]
+        return f"{type(entries).__name__}({','.join(sorted(pairs))})"
+
+    def _set(self, items: Any) -> str:
+        return f"{type(items).__name__}({','.join(sorted(map(self._text, items)))})"
+
+    def _simplified(self, value: object, form: Form) -> str:
+        return f"{form.tag}({self._text(form.simplify(value))})"
+
+    def _registered(self, value: object, conversion: Conversion) -> str:
         cls = class_of(value)
-        if cls is list or cls is tuple:
-            return f"{cls.__name__}({','.join(map(self.text, value))})"
-        if cls in {dict, Counter, defaultdict}:
-            pairs = [f"tuple({self.text(key)},{self.text(item)})" for key, item in value.items()]
-            return f"{cls.__name__}({','.join(sorted(pairs))})"
-        if cls in {set, frozenset}:
-            return f"{cls.__name__}({','.join(sorted(map(self.text, value)))})"
-        if cls is Omitted:
-            return self._placeholder(value)
-        form = form_of(cls)
-        if form is not None:
-            return f"{form.tag}({self.text(form.simplify(value))})"
-        conversion = self._vocabulary.conversion_of(cls)
-        if conversion is not None:
-            encoded = self.text(conversion.encode(value))
-            if encoded != self.text(conversion.encode(value)):
-                self.varying.append(cls.__name__)
-                return f"<{self._name(cls)}>"
-            return f"{self._name(cls)}({encoded})"
-        return self._instance(value)
+        encoded = self._text(conversion.encode(value))
+        if encoded != self._text(conversion.encode(value)):
+            self.varying.append(cls.__name__)
+            return f"<{self._name(cls)}>"
+        return f"{self._name(cls)}({encoded})"
 
     def _placeholder(self, value: Omitted) -> str:
         type_name = value.__omission__.type_name
@@ -166,27 +211,18 @@ class Digester:
             self.unloaded.append(part.class_name)
         return f"<{type_name}>"
 
-    def _instance(self, value: Any) -> str:
+    def _subclass_of_builtin(self, value: object, layout: Layout, base: BuiltinBase) -> str:
+        parts = [base.plain(value), self._attributes(value, layout)]
+        return f"{self._name(layout.cls)}({self._text(parts)})"
+
+    def _without_fields(self, value: Any) -> str:
         cls = class_of(value)
-        if cls is Topic:
-            return f"topic({value.name!a})"
-        if issubclass(cls, Enum):
-            return f"{self._name(cls)}.{member_name(value)}"
-        layout = layout_of(cls)
-        if layout is not None and issubclass(cls, BaseException):
-            return self._exception(value, layout)
-        if layout is not None and layout.base is not None:
-            parts = [layout.base.plain(value), self._attributes(value, layout)]
-            return f"{self._name(cls)}({self.text(parts)})"
-        field_values = fields(value)
-        if field_values is not None:
-            return self._with_fields(value, field_values)
         content = models.content_of(value)
         if content is not NO_DEFAULT:
-            return f"{self._name(cls)}({self.text(content)})"
+            return f"{self._name(cls)}({self._text(content)})"
         plain = as_builtin_value(value)
         if plain is not None:
-            return self.text(plain)
+            return self._text(plain)
         return self._code(value)
 
     def _attributes(self, value: object, layout: Layout) -> dict[str, object]:
@@ -196,31 +232,30 @@ class Digester:
         }
         return declared | other_attributes(value, layout)
 
-    def _with_fields(self, value: object, field_values: list[tuple[str, object]]) -> str:
-        cls = class_of(value)
-        texts = {name: self._field(value, name, content) for name, content in field_values}
+    def _with_fields(
+        self, value: object, field_values: list[tuple[str, object]], described: _ClassWithFields
+    ) -> str:
+        cls = described.cls
+        if described.has_serializer:
+            texts = {name: self._field(value, name, content) for name, content in field_values}
+        else:
+            texts = {name: self._text(content) for name, content in field_values}
         field_texts = _named_texts(self._renames, cls, texts)
-        class_name = self._name(cls)
-        self.has_methods = self.has_methods or is_method_message(cls)
+        class_name = described.short_name
+        if described.is_method:
+            class_name = self._name(cls)
+            self.has_methods = True
         if not self._keeps_defaults:
-            for default in self._defaults_among(field_texts, cls):
+            for default in described.defaults_among(field_texts):
                 field_texts.remove(default)
                 self.defaulted.add(f"{class_name}.{default.partition('=')[0]}")
         return f"{class_name}({','.join(sorted(field_texts))})"
 
-    def _defaults_among(self, field_texts: set[str], cls: Any) -> set[str]:
-        """Return those `name=value` strings whose value is the field's default."""
-        original = original_of(cls)
-        if original is None:
-            return field_texts & _default_texts(self._vocabulary, cls)
-        # A substitute does not know the defaults, but only which fields were stored as defaults.
-        return {text for text in field_texts if text.partition("=")[0] in original.defaulted}
-
     def _field(self, owner: object, name: str, content: object) -> str:
+        """Return the string for a field, which pydantic's serializer may have to cover."""
         uncovered_before = len(self.uncovered)
-        text = self.text(content)
-        is_incomplete = len(self.uncovered) > uncovered_before
-        if is_incomplete and hasattr(type(owner), "__pydantic_serializer__"):
+        text = self._text(content)
+        if len(self.uncovered) > uncovered_before:
             serialized = models.serialized_field(owner, name)
             if serialized is not None:
                 if serialized != models.serialized_field(owner, name):
@@ -230,7 +265,7 @@ class Digester:
                 return serialized
         return text
 
-    def _exception(self, error: Any, layout: Layout) -> str:
+    def _exception(self, error: Any, layout: Layout, described: _ClassWithFields) -> str:
         uncovered_before = len(self.uncovered)
         field_values: list[tuple[str, object]] = fields(error) or []
         if issubclass(layout.cls, BaseExceptionGroup):
@@ -243,7 +278,7 @@ class Digester:
         for name, content in take_apart(error).attributes.items():
             if name not in layout.fields and id(content) not in argument_ids:
                 field_values.append((name, content))
-        text = self._with_fields(error, field_values)
+        text = self._with_fields(error, field_values, described)
         # Do not report an exception's unsupported parts. They are omitted when it is stored, so a
         # replay could not compare them anyway.
         del self.uncovered[uncovered_before:]
@@ -256,13 +291,13 @@ class Digester:
             self.has_methods = self.has_methods or is_method_message(value)
             return self._name(value)
         if cls is GenericAlias:
-            return f"{self.text(value.__origin__)}[{self.text(value.__args__)}]"
+            return f"{self._text(value.__origin__)}[{self._text(value.__args__)}]"
         if cls is partial:
-            return f"partial({self.text([value.func, value.args, value.keywords])})"
+            return f"partial({self._text([value.func, value.args, value.keywords])})"
         if cls is MethodType or cls is BuiltinMethodType:
             owner = value.__self__
             is_function = owner is None or issubclass(class_of(owner), ModuleType)
-            prefix = "" if is_function else f"{self.text(owner)}."
+            prefix = "" if is_function else f"{self._text(owner)}."
             return f"{prefix}{value.__name__}()"
         # Treat wrapper objects, such as the result of `functools.cache`, as the function that they
         # wrap.
@@ -277,6 +312,66 @@ class Digester:
 
 
 @lru_cache(maxsize=1024)
+def _describer_of(vocabulary: Vocabulary, cls: Any) -> Describe:
+    """Return the function that builds the strings of the instances of *cls*."""
+    if cls in _DESCRIBERS:
+        return _DESCRIBERS[cls]
+    form = form_of(cls)
+    if form is not None:
+        return lambda digester, value: digester._simplified(value, form)
+    conversion = vocabulary.conversion_of(cls)
+    if conversion is not None:
+        return partial(Digester._registered, conversion=conversion)
+    if cls is Topic:
+        return lambda _digester, topic: f"topic({topic.name!a})"
+    if issubclass(cls, Enum):
+        name = vocabulary.classes.short_name(cls)
+        return lambda _digester, member: f"{name}.{member_name(member)}"
+    layout = layout_of(cls)
+    is_exception = layout is not None and issubclass(cls, BaseException)
+    if layout is not None and layout.base is not None and not is_exception:
+        return partial(Digester._subclass_of_builtin, layout=layout, base=layout.base)
+    if names_of(cls) is None:
+        return Digester._without_fields
+    described = _ClassWithFields(vocabulary, cls)
+    if layout is not None and is_exception:
+        return partial(Digester._exception, layout=layout, described=described)
+    return lambda digester, value: digester._with_fields(value, fields(value) or [], described)
+
+
+_DESCRIBERS: Final[dict[type[Any], Describe]] = {
+    **dict.fromkeys([list, tuple], Digester._sequence),
+    **dict.fromkeys([dict, Counter, defaultdict], Digester._mapping),
+    **dict.fromkeys([set, frozenset], Digester._set),
+    Omitted: Digester._placeholder,
+}
+
+
+@final
+class _ClassWithFields:
+    """What the strings of all instances of a class have in common."""
+
+    def __init__(self, vocabulary: Vocabulary, cls: Any) -> None:
+        self.cls = cls
+        self.short_name = vocabulary.classes.short_name(cls)
+        self.is_method = is_method_message(cls)
+        self.has_serializer = hasattr(cls, "__pydantic_serializer__")
+        self._vocabulary = vocabulary
+        self._original = original_of(cls)
+
+    @cached_property
+    def _default_texts(self) -> frozenset[str]:
+        return _default_texts(self._vocabulary, self.cls)
+
+    def defaults_among(self, field_texts: set[str]) -> set[str]:
+        """Return those `name=value` strings whose value is the field's default."""
+        if self._original is None:
+            return field_texts & self._default_texts
+        # A substitute does not know the defaults, but only which fields were stored as defaults.
+        defaulted = self._original.defaulted
+        return {text for text in field_texts if text.partition("=")[0] in defaulted}
+
+
 def _default_texts(vocabulary: Vocabulary, cls: Any) -> frozenset[str]:
     """Return `name=default` strings for the fields of *cls* that have a constant default.
 

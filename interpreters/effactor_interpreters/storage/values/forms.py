@@ -9,7 +9,7 @@ import dataclasses
 import sys
 from base64 import b64decode, b64encode
 from collections import Counter, OrderedDict, defaultdict, deque
-from datetime import date, datetime, time, timedelta, timezone, tzinfo
+from datetime import UTC, date, datetime, time, timedelta, timezone, tzinfo
 from decimal import Decimal
 from fractions import Fraction
 from functools import partial
@@ -51,7 +51,10 @@ class Form:
 
 
 def _from_text(make: Callable[[str], object]) -> Read:
-    return lambda data, reader: make(expect(reader.for_user_code.read(data), str))
+    def read(data: object, reader: ValueReader) -> object:
+        return make(data if type(data) is str else expect(reader.for_user_code.read(data), str))
+
+    return read
 
 
 def _from_numbers(make: Callable[..., object], cls: type[object], count: int) -> Read:
@@ -134,6 +137,8 @@ def _string(text: str) -> str:
 def _simplify_clock(value: datetime | time) -> object:
     """Return an ISO string if that loses nothing, or else `[naive ISO string, zone, fold]`."""
     zone = value.tzinfo
+    if (zone is None or zone is UTC) and not value.fold:
+        return value.isoformat()
     # Convert fixed-offset zones from other libraries, such as pydantic and dateutil, to `timezone`.
     is_foreign = zone is not None and not isinstance(zone, timezone | ZoneInfo)
     if zone is not None and is_foreign:
@@ -252,6 +257,7 @@ FORMS: Final[dict[type[Any], Form]] = {
 _MSGSPEC_UNSET: Final = _constant("UNSET", lambda: sys.modules["msgspec"].UNSET)
 
 FORMS_BY_KEY: Final = {f"${form.tag}": form for form in (*FORMS.values(), _MSGSPEC_UNSET)}
+READERS_BY_KEY: Final = {key: form.read for key, form in FORMS_BY_KEY.items()}
 
 
 def form_of(cls: type[Any]) -> Form | None:

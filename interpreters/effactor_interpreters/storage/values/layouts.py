@@ -11,10 +11,11 @@ from copy import deepcopy
 from enum import EnumType
 from functools import lru_cache
 from types import FunctionType, MemberDescriptorType
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from effactor._internal.attributes import (
     ATTRS_HASH,
+    NOT_STATE,
     SkipInitSubclass,
     members_of,
     native_base,
@@ -32,12 +33,16 @@ from effactor._internal.subclasses import (
 from effactor_interpreters.storage.values.forms import FORMS
 from effactor_interpreters.storage.values.refusal import RefusedPart
 
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
 
 class Layout(NamedTuple):
     """What is known about a class whose instances can be stored."""
 
     cls: Any
     fields: dict[str, DeclaredField]
+    names_by_key: dict[str, str]  # the fields by the keys that they usually have: see `objects`
     slots: dict[str, MemberDescriptorType]  # attributes stored outside `__dict__`, such as `errno`
     base: BuiltinBase | None  # the builtin base class such as `str`, if any; None for named tuples
     is_model: bool  # whether it is a pydantic model
@@ -57,7 +62,7 @@ def layout_of(cls: Any) -> Layout | None:
     if base is not None and base.cls is cls:
         return None
     if base is None and not is_exception:
-        is_made_of_attributes = native_base(cls) is object or _is_struct(cls)
+        is_made_of_attributes = native_base(cls) is object or is_struct(cls)
         if declared is None or not is_made_of_attributes:
             return None
     if _is_named_tuple(cls):
@@ -78,13 +83,16 @@ def layout_of(cls: Any) -> Layout | None:
     # only its `args`, so use the field declarations instead.
     if is_exception:
         shown_fields = tuple(field.name for field in declared or () if not field.is_hidden)
+    fields = {field.name: field for field in declared or ()}
+    as_defaults = {f"?{name}": name for name in fields if name.isidentifier()}
     return Layout(
         cls=cls,
-        fields={field.name: field for field in declared or ()},
+        fields=fields,
+        names_by_key=as_defaults | {name: name for name in fields},
         slots=slots,
         base=base,
         is_model="__private_attributes__" in members and "__pydantic_validator__" in members,
-        is_struct=_is_struct(cls),
+        is_struct=is_struct(cls),
         caches_hash=_caches_hash(cls),
         has_own_repr=shown_fields is None and not has_builtin_repr,
         hidden_fields=frozenset(field.name for field in declared or ()).difference(
@@ -99,7 +107,8 @@ def _caches_hash(cls: Any) -> bool:
     return code is not None and ATTRS_HASH in code.co_names
 
 
-def _is_struct(cls: Any) -> bool:
+def is_struct(cls: Any) -> bool:
+    """Return whether *cls* is a msgspec struct."""
     return bool(native_base(cls).__module__ == "msgspec._core")
 
 
@@ -110,6 +119,11 @@ def _is_named_tuple(cls: Any) -> bool:
 def other_attributes(value: object, layout: Layout) -> dict[str, object]:
     """Return undeclared attributes, such as those set in `__post_init__`, excluding caches."""
     return undeclared_attributes(value, layout.fields, layout.slots)
+
+
+def has_undeclared_slots(layout: Layout) -> bool:
+    """Return whether `other_attributes` may find something outside an instance's `__dict__`."""
+    return not NOT_STATE.issuperset(layout.slots.keys() - layout.fields.keys())
 
 
 def default_of(field: DeclaredField, layout: Layout) -> object:
@@ -164,24 +178,33 @@ def _is_constant(factory: Any) -> bool:
     return all(field.factory is None or _is_constant(field.factory) for field in declared)
 
 
-def instance_of(layout: Layout, attributes: dict[str, object], plain: object = None) -> object:
-    """Create an object from its attributes, bypassing its constructor. Not for exceptions.
+def instance_maker(layout: Layout) -> Callable[[dict[str, object], object], object]:
+    """Return a function that creates an object, bypassing its constructor. Not for exceptions.
 
-    For a subclass of a builtin such as `str`, *plain* is the underlying builtin value.
+    It takes the attributes and, for a subclass of a builtin such as `str`, the builtin value.
     """
     cls = layout.cls
-    if layout.base is not None:
-        instance = layout.base.derive(cls, plain)
-    elif tuple in cls.__mro__:
-        instance = BASES[tuple].derive(cls, [attributes.pop(name) for name in layout.fields])
-    elif layout.is_struct:
-        instance = _struct(cls, {name: attributes.pop(name) for name in layout.fields})
-    else:
-        instance = object.__new__(cls)
-    if layout.caches_hash:
-        attributes[ATTRS_HASH] = None
-    set_attributes(instance, attributes, layout.slots)
-    return instance
+    base = layout.base
+    is_tuple = tuple in cls.__mro__
+    is_msgspec = layout.is_struct
+    caches_hash = layout.caches_hash
+    slots = layout.slots
+
+    def make(attributes: dict[str, object], plain: object) -> object:
+        if base is not None:
+            instance = base.derive(cls, plain)
+        elif is_tuple:
+            instance = BASES[tuple].derive(cls, [attributes.pop(name) for name in layout.fields])
+        elif is_msgspec:
+            instance = _struct(cls, {name: attributes.pop(name) for name in layout.fields})
+        else:
+            instance = object.__new__(cls)
+        if caches_hash:
+            attributes[ATTRS_HASH] = None
+        set_attributes(instance, attributes, slots)
+        return instance
+
+    return make
 
 
 def _struct(cls: Any, fields: dict[str, object]) -> object:

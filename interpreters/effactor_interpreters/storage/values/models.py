@@ -33,14 +33,16 @@ from effactor_interpreters.storage.values.refusal import (
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Callable, Iterable
 
     from effactor_interpreters.storage.values.layouts import Layout
+    from effactor_interpreters.storage.values.reading import ValueReader
 
 # The two private names can be removed once pydantic's URL types have public base classes:
 # https://github.com/pydantic/pydantic/blob/v2.14.4/pydantic/networks.py
 _URL_BASES: Final = frozenset({"_BaseUrl", "_BaseMultiHostUrl", "Url", "MultiHostUrl"})
 _SECRET_BASES: Final = {"SecretStr": str, "SecretBytes": bytes, "Secret": object}
+_MODEL_KEYS: Final = ("!set", "!extra", "!private")
 
 
 @lru_cache(maxsize=1024)
@@ -91,30 +93,50 @@ def model_state(model: Any, layout: Layout) -> dict[str, object]:
     return state
 
 
-def restore_model(model: Any, layout: Layout, state: dict[str, object], stored: set[str]) -> None:
-    """Restore the internal attributes that a model's constructor would have set.
+def model_restorer(
+    layout: Layout,
+) -> Callable[[object, dict[str, object], frozenset[str], ValueReader], None]:
+    """Return a function that sets the internal attributes that a model's constructor would set.
 
-    *stored* names the fields that were read from storage rather than filled with defaults.
+    It takes the model, its stored state, the fields that were read from storage rather than filled
+    with defaults, and a reader.
     """
-    extra: dict[str, object] | None = None
-    if "!extra" in state or layout.cls.model_config.get("extra") == "allow":
-        extra = expect_dict(state.get("!extra", {}))
-    fields_set = stored
-    if "!set" in state:
-        fields_set = {expect(name, str) for name in expect_list(state["!set"])}
-        fields_set &= {*layout.fields, *(extra or ())}
-    private: dict[str, object] | None = None
-    if layout.cls.__private_attributes__:
-        private = _with_private_defaults(layout.cls, expect_dict(state.get("!private", {})))
-    # Set the same internal attributes as `model_construct`. This can be removed once pydantic can
-    # build a model, with its private state, without running any user code:
-    # https://github.com/pydantic/pydantic/blob/v2.14.4/pydantic/main.py
-    object.__setattr__(model, "__pydantic_fields_set__", fields_set)
-    for name, content in (("__pydantic_extra__", extra), ("__pydantic_private__", private)):
-        # A pydantic `RootModel` has no slots for extra fields and private attributes, so set these
-        # only if there is something to store.
-        if name in layout.slots or content is not None:
-            object.__setattr__(model, name, content)
+    cls = layout.cls
+    field_names = frozenset(layout.fields)
+    allows_extra = cls.model_config.get("extra") == "allow"
+    has_private = bool(cls.__private_attributes__)
+    # A pydantic `RootModel` has no slots for extra fields and private attributes, so we set these
+    # only if there is something to store.
+    has_slot_for_extra = "__pydantic_extra__" in layout.slots
+    has_slot_for_private = "__pydantic_private__" in layout.slots
+    set_attribute = object.__setattr__
+
+    def restore(
+        model: object, stored: dict[str, object], stored_fields: frozenset[str], reader: ValueReader
+    ) -> None:
+        state = {key: reader.read_unshared(stored[key]) for key in _MODEL_KEYS if key in stored}
+        extra: dict[str, object] | None = None
+        if allows_extra or "!extra" in state:
+            extra = expect_dict(state.get("!extra", {}))
+        if "!set" in state:
+            names = expect_list(state["!set"])
+            fields_set = {name if type(name) is str else expect(name, str) for name in names}
+            fields_set &= field_names.union(extra) if extra else field_names
+        else:
+            fields_set = set(stored_fields)
+        private: dict[str, object] | None = None
+        if has_private:
+            private = _with_private_defaults(cls, expect_dict(state.get("!private", {})))
+        # Set the same internal attributes as `model_construct`. This can be removed once pydantic
+        # can build a model, with its private state, without running any user code:
+        # https://github.com/pydantic/pydantic/blob/v2.14.4/pydantic/main.py
+        set_attribute(model, "__pydantic_fields_set__", fields_set)
+        if has_slot_for_extra or extra is not None:
+            set_attribute(model, "__pydantic_extra__", extra)
+        if has_slot_for_private or private is not None:
+            set_attribute(model, "__pydantic_private__", private)
+
+    return restore
 
 
 def _with_private_defaults(cls: Any, stored: dict[str, object]) -> dict[str, object]:

@@ -17,6 +17,7 @@ The first character of a key says what it holds:
 from __future__ import annotations
 
 from enum import Enum, Flag
+from types import NoneType
 from typing import TYPE_CHECKING, Any, Final
 
 from effactor._internal.attributes import can_be_attribute
@@ -28,79 +29,143 @@ from effactor_interpreters.storage.values.class_names import advice_to_add
 from effactor_interpreters.storage.values.layouts import (
     Layout,
     default_of,
-    instance_of,
+    has_undeclared_slots,
+    instance_maker,
     other_attributes,
 )
-from effactor_interpreters.storage.values.refusal import RefusedPart, TooLarge, expect, expect_list
+from effactor_interpreters.storage.values.refusal import (
+    RefusedPart,
+    TooLarge,
+    expect,
+    expect_list,
+)
 
 if TYPE_CHECKING:
-    from effactor._internal.declared import DeclaredField
+    from collections.abc import Callable
+
     from effactor_interpreters.storage.values.reading import ValueReader
     from effactor_interpreters.storage.values.writing import ValueWriter
 
-_MODEL_KEYS: Final[tuple[str, ...]] = ("!set", "!extra", "!private")
+SCALARS: Final = frozenset({str, int, float, bool, NoneType})
+"""The types of JSON data that need no decoding."""
 
 
-def write_object(value: object, layout: Layout, writer: ValueWriter) -> dict[str, object]:
-    """Encode an object's fields and attributes. Exceptions use `ExceptionWriter` instead."""
-    state: dict[str, object] = {}
-    if layout.base is not None:
-        plain = layout.base.plain(value)
-        state["!value"] = writer.write_part(plain, "", is_hidden=layout.has_own_repr)
-    for field in layout.fields.values():
-        key, data = _write_field(value, field, layout, writer)
-        state[key] = data
-    for name, content in other_attributes(value, layout).items():
-        # Hide undeclared attributes from display, because the object's repr does not show them.
-        state[f".{name}"] = writer.write_part(content, f".{name}", is_hidden=True)
-    if layout.is_model:
-        for key, content in models.model_state(value, layout).items():
-            state[key] = writer.write_part(content, f".<{key[1:]}>", is_hidden=key == "!private")
-    if layout.has_own_repr:
-        state["!repr"] = writer.write(quoted(value))
-    return state
+def object_writer(
+    tag: str, layout: Layout, defaults: dict[str, object]
+) -> Callable[[ValueWriter, Any], object]:
+    """Return the function that encodes the instances of a class, which is not an exception.
+
+    They are stored under the key *tag*. *defaults* has the encoded constant defaults, by field.
+    """
+    fields = [
+        (name, name in layout.hidden_fields, defaults.get(name, NO_DEFAULT), f"?{name}")
+        for name in layout.fields
+    ]
+    size_of_keys = sum(len(name) + 1 for name in layout.fields)
+    are_fields = frozenset(layout.fields).issuperset
+    has_dict = bool(layout.cls.__dictoffset__)
+    has_other_slots = has_undeclared_slots(layout)
+    base = layout.base
+    is_model = layout.is_model
+    has_own_repr = layout.has_own_repr
+    # The reader only stores the value of a field, so one instance shows that it can read them all.
+    # But it does look at any other part of the state, and at an unusual name.
+    has_only_fields = base is None and all(name.isidentifier() for name in layout.fields)
+    sample = {tag: dict.fromkeys(layout.fields)}
+
+    def write(writer: ValueWriter, value: Any) -> object:
+        checks_before = len(writer.checks)
+        is_like_sample = has_only_fields
+        state: dict[str, object] = {}
+        if base is not None:
+            state["!value"] = writer.write_part(base.plain(value), "", is_hidden=has_own_repr)
+        writer.room -= size_of_keys
+        for name, is_hidden, default, key_of_default in fields:
+            content = getattr(value, name, NO_DEFAULT)
+            room = writer.room
+            try:
+                data = {"$hidden": writer.write(content)} if is_hidden else writer.write(content)
+            except RefusedPart as refusal:
+                writer.room = room
+                state |= _serialized_field(value, name, content, layout, writer, refusal)
+                is_like_sample = False
+                continue
+            if default is not NO_DEFAULT and is_same_data(data, default):
+                state[key_of_default] = data
+            else:
+                state[name] = data
+        if has_other_slots or (has_dict and not are_fields(value.__dict__)):
+            # Hide undeclared attributes from display, because the object's repr does not show them.
+            for name, content in other_attributes(value, layout).items():
+                state[f".{name}"] = writer.write_part(content, f".{name}", is_hidden=True)
+                is_like_sample = False
+        if is_model:
+            for key, content in models.model_state(value, layout).items():
+                is_private = key == "!private"
+                state[key] = writer.write_part(content, f".<{key[1:]}>", is_hidden=is_private)
+                is_like_sample &= key == "!set" and are_fields(value.__pydantic_fields_set__)
+        if has_own_repr:
+            state["!repr"] = writer.write(quoted(value))
+        written = {tag: state}
+        if is_like_sample:
+            writer.samples[tag, ""] = sample
+        else:
+            writer.checks[checks_before:] = [written]
+        return written
+
+    return write
 
 
-def _write_field(
-    value: object, field: DeclaredField, layout: Layout, writer: ValueWriter
-) -> tuple[str, object]:
-    """Encode one field, and return its JSON key and value."""
-    name = field.name
-    content = getattr(value, name, NO_DEFAULT)
+def is_same_data(data: object, other: object) -> bool:
+    """Return whether two pieces of JSON data have the same text."""
+    # Compare the reprs too, because `==` treats 1, True and 1.0 as equal.
+    return data is other or (data == other and repr(data) == repr(other))
+
+
+def _serialized_field(
+    value: object,
+    name: str,
+    content: object,
+    layout: Layout,
+    writer: ValueWriter,
+    refusal: RefusedPart,
+) -> dict[str, object]:
+    """Let pydantic's serializer encode a field that *writer* has refused, or raise *refusal*."""
     is_hidden = name in layout.hidden_fields
-    try:
-        data = writer.write_part(content, f".{name}", is_hidden=is_hidden)
-    except TooLarge:
-        raise
-    except RefusedPart:
-        # Fall back to pydantic's serializer, unless the field contains a shared object. Those must
-        # be stored by name, but pydantic would write out their contents.
-        can_serialize = layout.is_model and not writer.holds_shared(content)
-        text = models.serialized_field(value, name) if can_serialize else None
-        if text is None:
-            raise
-        serialized = writer.write_part([text, quoted(content)], "", is_hidden=is_hidden)
-        if content is field.default:
-            return f"?~{name}", serialized
-        return f"~{name}", serialized
-    if writer.is_default(layout, name, data):
-        return f"?{name}", data
-    return name, data
+    # A shared object must be stored by name, but pydantic would write out its contents.
+    can_serialize = (
+        layout.is_model and not isinstance(refusal, TooLarge) and not writer.holds_shared(content)
+    )
+    text = models.serialized_field(value, name) if can_serialize else None
+    if text is None:
+        if is_hidden:
+            refusal.hidden()
+        raise refusal.within(f".{name}") from None
+    serialized = writer.write_part([text, quoted(content)], "", is_hidden=is_hidden)
+    is_default = content is layout.fields[name].default
+    return {f"?~{name}" if is_default else f"~{name}": serialized}
 
 
-def read_object(layout: Layout, state: dict[str, object], reader: ValueReader) -> object:
-    """Decode an object. Exceptions use `read_exception` instead."""
-    attributes = read_attributes(layout, state, reader)
-    stored_names = list(attributes)
-    fill_in_defaults(layout, attributes)
-    plain = None
-    if layout.base is not None:
-        plain = expect(reader.read_unshared(state["!value"]), layout.base.cls)
-    instance = instance_of(layout, attributes, plain)
-    if layout.is_model:
-        model_state = {key: reader.read_unshared(state[key]) for key in _MODEL_KEYS if key in state}
-        models.restore_model(instance, layout, model_state, layout.fields.keys() & stored_names)
-    return instance
+def object_reader(layout: Layout) -> Callable[[dict[str, object], ValueReader], object]:
+    """Return the function that decodes the instances of a class, which is not an exception."""
+    field_names = frozenset(layout.fields)
+    base = layout.base
+    make = instance_maker(layout)
+    restore_model = models.model_restorer(layout) if layout.is_model else None
+
+    def read(state: dict[str, object], reader: ValueReader) -> object:
+        attributes = read_attributes(layout, state, reader)
+        stored_fields = field_names
+        if not attributes.keys() >= field_names:
+            stored_fields = field_names.intersection(attributes)
+            fill_in_defaults(layout, attributes)
+        plain = None if base is None else expect(reader.read_unshared(state["!value"]), base.cls)
+        instance = make(attributes, plain)
+        if restore_model is not None:
+            restore_model(instance, state, stored_fields, reader)
+        return instance
+
+    return read
 
 
 def read_attributes(
@@ -108,13 +173,17 @@ def read_attributes(
 ) -> dict[str, object]:
     """Decode the fields and other attributes in *state*, and return them keyed by name."""
     attributes: dict[str, object] = {}
+    names_by_key = layout.names_by_key
     for key, data in state.items():
-        if key in layout.fields:
-            attributes[key] = reader.read_part(data, key)
+        if key in names_by_key:
+            name = names_by_key[key]
+            attributes[name] = data if type(data) in SCALARS else reader.read_part(data, name)
+        elif key.startswith(("!", "=")):
+            continue
         elif key.startswith("."):
             name = checked_attribute(key[1:], layout)
             attributes[name] = reader.read_part(data, name)
-        elif not key.startswith(("!", "=")):
+        else:
             name = key.lstrip("?~")
             if name not in layout.fields:
                 if key.startswith("?"):

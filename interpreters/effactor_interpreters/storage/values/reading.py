@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import builtins
 from enum import Enum, auto
-from functools import cached_property
+from functools import cached_property, lru_cache, partial
 from typing import TYPE_CHECKING, Any, Final, final
 
 from effactor._internal.quoting import class_of, quoted
@@ -16,9 +16,9 @@ from effactor_interpreters.storage.values.exceptions import (
     read_unnamed_exception,
 )
 from effactor_interpreters.storage.values.former_fields import Converted, without_former_fields
-from effactor_interpreters.storage.values.forms import FORMS_BY_KEY
+from effactor_interpreters.storage.values.forms import READERS_BY_KEY
 from effactor_interpreters.storage.values.layouts import layout_of
-from effactor_interpreters.storage.values.objects import member_of, read_object
+from effactor_interpreters.storage.values.objects import member_of, object_reader
 from effactor_interpreters.storage.values.refusal import (
     RefusedPart,
     UnknownTag,
@@ -28,8 +28,13 @@ from effactor_interpreters.storage.values.refusal import (
 )
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from effactor.topics._codecs import Conversion
+    from effactor_interpreters.storage.values.forms import Read
     from effactor_interpreters.storage.values.vocabulary import Vocabulary
+
+    ReadState = Callable[[dict[str, object], "ValueReader"], object]
 
 _NESTED: Final = frozenset({list, dict})  # all other JSON values need no decoding
 _REFERENCES: Final = ("$shared", "$extension")
@@ -54,6 +59,8 @@ class ValueReader:
     def __init__(self, vocabulary: Vocabulary, references: References = References.ALL) -> None:
         self.vocabulary = vocabulary
         self._references = references
+        # The function that decodes each tag. It gains an entry for each class that we have found.
+        self._readers: dict[str, Read] = dict(READERS_BY_KEY)
 
     @cached_property
     def for_user_code(self) -> ValueReader:
@@ -86,14 +93,15 @@ class ValueReader:
     def read(self, data: Any) -> object:
         """Decode parsed JSON into a value."""
         cls = type(data)  # pyright: ignore[reportUnknownVariableType]
-        if cls is list:
-            return self.read_list(data)
         if cls is not dict:
-            return data
+            return self.read_list(data) if cls is list else data
         if len(data) == 1:
-            [(key, content)] = data.items()
+            [key] = data
+            read_tagged = self._readers.get(key)
+            if read_tagged is not None:
+                return read_tagged(data[key], self)
             if key.startswith("$"):
-                return self._read_tagged(key, content)
+                return self._read_tagged(key, data[key])
         return {
             key: self.read(item) if type(item) in _NESTED else item for key, item in data.items()
         }
@@ -116,6 +124,8 @@ class ValueReader:
 
         Its items may be shared objects, but the container itself must not be one.
         """
+        if type(data) is list:
+            return self.read_list(data)  # pyright: ignore[reportUnknownArgumentType]
         inner = data
         while class_of(inner) is dict and inner.keys() == {"$hidden"}:
             inner = inner["$hidden"]
@@ -134,9 +144,6 @@ class ValueReader:
             raise RefusedPart(reason) from None
 
     def _read_tagged(self, key: str, content: object) -> object:
-        form = FORMS_BY_KEY.get(key)
-        if form is not None:
-            return form.read(content, self)
         if key == "$hidden":
             return self._read_hidden(content)
         if key == "$shared":
@@ -151,7 +158,7 @@ class ValueReader:
             return self._checked_reference(self.vocabulary.extension.from_parts(parts))
         if not _names_a_class(key[1:], content):
             raise UnknownTag(key)
-        return self.inside_object._read_instance(key[1:], content)
+        return self._read_instance(key[1:], content)
 
     def _read_hidden(self, data: object) -> object:
         try:
@@ -186,30 +193,61 @@ class ValueReader:
         return conversions[name]
 
     def _read_instance(self, name: str, content: Any) -> object:
+        inside = self.inside_object
         if class_of(content) is dict and "!unnamed" in content:
-            return read_unnamed_exception(name, content, self)
+            return read_unnamed_exception(name, content, inside)
         classes = self.vocabulary.classes
         has_bases = class_of(content) is dict and "!class" in content
         if has_bases and classes.find_if_loaded(name) is None:
-            return read_substitute(name, content, self)
+            return read_substitute(name, content, inside)
         cls = classes.find(name)
         if Enum in cls.__mro__:
             return member_of(cls, expect(self.for_user_code.read(content), str))
         expect(content, dict)
-        state: dict[str, object] = content
+        read = _reader_of(cls)
         if classes.renames.fields:
-            state = without_former_fields(cls, state, self)
-        if BaseException in cls.__mro__:
-            return read_exception(cls, state, self)
-        layout = layout_of(cls)
-        if layout is not None:
-            return read_object(layout, state, self)
-        if not models.is_wrapper(cls):
-            raise RefusedPart(f"the type {cls.__name__} cannot be stored")
-        try:
-            return models.wrapper_of(cls, self.read(state["!value"]))
-        except Exception as error:
-            raise refusal_of(error).hidden() from None
+            read = partial(_read_with_renames, cls, read)
+        if ":" in name:  # else only the content tells a class from a tag of a later release
+            self._readers[f"${name}"] = _reader_of_tag(name, cls, read)
+        return read(content, inside)
+
+
+def _reader_of_tag(name: str, cls: type[Any], read: ReadState) -> Read:
+    """Return a function that takes an ordinary state straight to *read*, while *name* is *cls*."""
+
+    def read_tagged(content: Any, reader: ValueReader) -> object:
+        state: dict[str, object] = content
+        is_ordinary = type(state) is dict and "!unnamed" not in state
+        # A notebook may have redefined the class.
+        if is_ordinary and reader.vocabulary.classes.find(name) is cls:
+            return read(state, reader.inside_object)
+        return reader._read_instance(name, content)
+
+    return read_tagged
+
+
+@lru_cache(maxsize=1024)
+def _reader_of(cls: Any) -> ReadState:
+    """Return the function that decodes the instances of *cls*, which is no enum."""
+    if BaseException in cls.__mro__:
+        return partial(read_exception, cls)
+    layout = layout_of(cls)
+    return partial(_read_wrapper, cls) if layout is None else object_reader(layout)
+
+
+def _read_with_renames(
+    cls: type[Any], read: ReadState, state: dict[str, object], reader: ValueReader
+) -> object:
+    return read(without_former_fields(cls, state, reader), reader)
+
+
+def _read_wrapper(cls: type[Any], state: dict[str, object], reader: ValueReader) -> object:
+    if not models.is_wrapper(cls):
+        raise RefusedPart(f"the type {cls.__name__} cannot be stored")
+    try:
+        return models.wrapper_of(cls, reader.read(state["!value"]))
+    except Exception as error:
+        raise refusal_of(error).hidden() from None
 
 
 def _names_a_class(name: str, content: Any) -> bool:

@@ -2,6 +2,15 @@
 
 It counts a lower bound of the JSON's size, and stops when that passes the limit. So a value that is
 far too large costs no more than one that just fits. `Values.dumps` then checks the exact size.
+
+Each class has one function that writes its instances. The writer checks again for each value that
+this function still applies, because a class may be redefined, or mapped by an ORM, in between.
+
+The writer also collects what `is_readable` must decode to know that all data can be read. Lists,
+tuples, dicts, exits and the fields of an object only hold their parts: decoding does not look at
+what is in them. So it is enough to decode one empty *sample* of each class, and each other part.
+
+Rejected: a list of the types whose decoding cannot fail. Only the reader knows that.
 """
 
 from __future__ import annotations
@@ -11,7 +20,7 @@ import json
 import math
 import re
 from enum import Enum
-from functools import lru_cache
+from functools import lru_cache, partial
 from types import CoroutineType, FunctionType, ModuleType
 from typing import TYPE_CHECKING, Any, Final, final
 
@@ -20,17 +29,20 @@ from effactor._internal.quoting import class_of, outlined, quoted
 from effactor._internal.sizes import over_limit
 from effactor._internal.subclasses import as_builtin_value
 from effactor.actors._run_inbox import INBOX_REFUSAL, RunInbox
+from effactor.programs._exits import FailedWith, Succeeded
 from effactor.programs._program import Program
+from effactor.topics._renames import RefusedChange
 from effactor_interpreters.storage.django_databases import (
     is_lazy_text,
     is_model_or_queryset,
     unless_django_app,
 )
 from effactor_interpreters.storage.values import models
+from effactor_interpreters.storage.values.class_names import origin_of
 from effactor_interpreters.storage.values.exceptions import ExceptionWriter
-from effactor_interpreters.storage.values.forms import form_of
+from effactor_interpreters.storage.values.forms import FORMS, form_of
 from effactor_interpreters.storage.values.layouts import Layout, constant_defaults, layout_of
-from effactor_interpreters.storage.values.objects import member_name, write_object
+from effactor_interpreters.storage.values.objects import is_same_data, member_name, object_writer
 from effactor_interpreters.storage.values.omitted import Omitted, OmittedError
 from effactor_interpreters.storage.values.refusal import (
     RefusedPart,
@@ -41,10 +53,14 @@ from effactor_interpreters.storage.values.refusal import (
 from effactor_interpreters.storage.values.vocabulary import MAX_BYTES, MAX_DEPTH
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from effactor.topics._codecs import Conversion
     from effactor_interpreters.storage.values.forms import Form
     from effactor_interpreters.storage.values.reading import ValueReader
     from effactor_interpreters.storage.values.vocabulary import Vocabulary
+
+    Write = Callable[["ValueWriter", Any], object]
 
 to_json: Final = json.JSONEncoder(
     ensure_ascii=False, check_circular=False, separators=(",", ":")
@@ -57,11 +73,19 @@ _LARGEST_JSON_INTEGER: Final = (1 << 64) - 1
 _MAX_BYTES_OF_EXCEPTION_PARTS: Final = MAX_BYTES * 9 // 10
 # The form of these types begins with a copy, so we compare their length with the limit first.
 _COPIED: Final = frozenset({str, bytes, bytearray, tuple, set, frozenset, dict})
+# The reader of these forms puts the decoded parts into a container, whatever they are.
+_HOLDERS: Final = frozenset({tuple, Succeeded, FailedWith})
 
 
 @final
 class ValueWriter:
-    """Encodes one value. Its methods raise `RefusedPart` for anything that cannot be stored."""
+    """Encodes one value. Its methods raise `RefusedPart` for anything that cannot be stored.
+
+    Attributes:
+        room: The limit, less the bytes that were certainly written.
+        checks: The data that must be decoded. A part replaces the entries of the parts inside it.
+        samples: Data that stands for many parts, by its tag and the name of its enum member, or "".
+    """
 
     def __init__(
         self, reader: ValueReader, defect: object = None, max_bytes: int = MAX_BYTES
@@ -79,46 +103,62 @@ class ValueWriter:
         self._enclosing: set[int] = set()  # ids of the containers we are inside, to detect cycles
         self._free_bytes: int = _MAX_BYTES_OF_EXCEPTION_PARTS
         self._max_bytes = max_bytes
-        self._room = max_bytes  # the limit, less the bytes that were certainly written
+        self.room = max_bytes
+        self.checks: list[object] = []
+        self.samples: dict[tuple[str, str], object] = {}
+        self._writers: dict[type[Any], Write] = {}
 
     def write(self, value: Any) -> object:
         """Convert a value to JSON-compatible data."""
-        cls = type(value)  # pyright: ignore[reportUnknownVariableType]
-        if value is None or cls is bool:
-            return value
-        if cls is int and abs(value) <= _LARGEST_JSON_INTEGER:
-            return value
-        if cls is float and math.isfinite(value):
+        cls: Any = type(value)  # pyright: ignore[reportUnknownVariableType]
+        if cls is str:
+            is_json = value.isascii() or not _SURROGATE.search(value)
+            if is_json and id(value) not in self._shared_names:
+                self.room -= len(value)
+                if self.room < 0:
+                    raise TooLarge(over_limit(self._max_bytes))
+                return value
+        elif cls is int:
+            if abs(value) <= _LARGEST_JSON_INTEGER:
+                return value
+        elif value is None or cls is bool or (cls is float and math.isfinite(value)):
             return value
         identity = id(value)
         if identity in self._shared_names:
             return {"$shared": self._shared_names[identity]}
-        if cls is str and (value.isascii() or not _SURROGATE.search(value)):
-            self._count(len(value))
-            return value
-        if identity in self._enclosing or len(self._enclosing) > MAX_DEPTH:
+        enclosing = self._enclosing
+        if identity in enclosing or len(enclosing) > MAX_DEPTH:
             raise RefusedPart(f"it contains itself, or has over {MAX_DEPTH} levels; flatten it")
-        self._enclosing.add(identity)
+        enclosing.add(identity)
         try:
-            return self._write_compound(value)
+            write = _WRITERS_OF_BUILTINS.get(cls, ValueWriter._write_instance)  # pyright: ignore[reportUnknownArgumentType]
+            return write(self, value)
         except Exception as error:
             raise refusal_of(error).about(value) from None
         finally:
-            self._enclosing.remove(identity)
+            enclosing.remove(identity)
+
+    def is_readable(self) -> bool:
+        """Return whether all that was written can certainly be decoded."""
+        try:
+            self.reader.read_list([*self.samples.values(), *self.checks])
+        except Exception:
+            return False
+        return True
 
     def _count(self, size: int) -> None:
-        self._room -= size
-        if self._room < 0:
+        self.room -= size
+        if self.room < 0:
             raise TooLarge(over_limit(self._max_bytes))
 
     def write_part(self, part: object, step: str, *, is_hidden: bool) -> object:
         """Encode one part of an object. *step* is its path for error messages, such as `.total`."""
-        room = self._room
-        self._room -= len(step)  # the key of the part is longer than that
+        room = self.room
+        self.room -= len(step)  # the key of the part is longer than that
         try:
             data = self.write(part)
         except RefusedPart as refusal:
-            self._room = room  # the caller may write the part in another way
+            self.room = room  # the caller may write the part in another way
             if is_hidden:
                 refusal.hidden()
             raise refusal.within(step) from None
@@ -131,12 +171,12 @@ class ValueWriter:
         *reader*.
         """
         free_bytes = self._free_bytes
-        room = self._room
+        room = self.room
         # A nested exception omits its own oversized parts, so we never drop it for its size. If it
         # passes the limit all the same, the whole value is too large.
         is_exception = issubclass(class_of(part), BaseException)
         if not is_exception:
-            self._room = free_bytes
+            self.room = free_bytes
         try:
             data = self.write(part)
             reader.read(data)
@@ -144,11 +184,11 @@ class ValueWriter:
         except Exception as error:
             if is_exception and isinstance(error, TooLarge):
                 raise
-            self._room = room
+            self.room = room
             self._free_bytes = free_bytes
             return NO_DEFAULT
         if not is_exception:
-            self._room = room
+            self.room = room
             if size > free_bytes:
                 self._free_bytes = free_bytes
                 return NO_DEFAULT
@@ -160,9 +200,7 @@ class ValueWriter:
         field = layout.fields[name]
         if field.default is NO_DEFAULT and field.factory is None:
             return False
-        default = _written_defaults(self.reader, layout.cls).get(name, NO_DEFAULT)
-        # Compare the JSON text too, because `==` treats 1, True and 1.0 as equal.
-        return data is default or (data == default and to_json(data) == to_json(default))
+        return is_same_data(data, _written_defaults(self.reader, layout.cls).get(name, NO_DEFAULT))
 
     def holds_shared(self, value: object) -> bool:
         """Return whether any shared object is reachable from *value*, at any depth."""
@@ -178,26 +216,59 @@ class ValueWriter:
                 pending += gc.get_referents(part)
         return False
 
-    def _write_compound(self, value: Any) -> object:
+    def _write_instance(self, value: Any) -> object:
         cls = class_of(value)
-        if cls is list:
-            return self._write_items(value)
-        if cls is dict and all(map(self._is_json_key, value)):
-            return self._write_entries(value)
-        if cls is Omitted and value.__unloaded__ is not None:
-            return {f"${value.__unloaded__.class_name}": value.__unloaded__.data}
-        form = form_of(cls)
-        if form is not None:
-            return self._write_form(value, form)
         extension = self.vocabulary.extension
-        if extension is not None:
+        if extension is not None and form_of(cls) is None:
             parts = extension.to_parts(value)
             if parts is not None:
-                return {"$extension": self._write_items(parts)}
+                return self._checked(ValueWriter._write_extended, parts)
+        write = self._writers.get(cls)
+        if write is None:
+            write = self._writers[cls] = self._writer_of(cls)
+        return write(self, value)
+
+    def _writer_of(self, cls: Any) -> Write:
+        form = form_of(cls)
+        if form is not None:
+            return _form_writer(cls, form)
         conversion = self.vocabulary.conversion_of(cls)
         if conversion is not None:
-            return self._write_registered(value, conversion)
-        return self._write_instance(value)
+            return _checking(partial(ValueWriter._write_registered, conversion=conversion))
+        if issubclass(cls, Enum):
+            return partial(ValueWriter._write_member, key=self._key_of(cls))
+        if is_mapped(cls):
+            raise RefusedPart(orm_object_message(cls))
+        layout = layout_of(cls)
+        if layout is None:
+            return _checking(ValueWriter._write_without_layout)
+        if issubclass(cls, BaseException):
+            return _checking(lambda writer, error: ExceptionWriter(error, layout, writer).write())
+        write = _object_writer(self.reader, cls, self._key_of(cls))
+        return _checking(write) if self._has_former_fields(cls) else write
+
+    def _has_former_fields(self, cls: Any) -> bool:
+        """Return whether decoding may give a field of *cls* to a function in `renames=`."""
+        renames = self.vocabulary.classes.renames
+        try:
+            return bool(renames.fields) and renames.changes_of(origin_of(cls)) is not None
+        except RefusedChange:  # decoding reports it
+            return True
+
+    def _checked(self, write: Write, value: object) -> object:
+        """Encode *value* with *write*, and let `is_readable` decode all of its data."""
+        checks_before = len(self.checks)
+        data = write(self, value)
+        self.checks[checks_before:] = [data]
+        return data
+
+    def _write_extended(self, parts: list[object]) -> object:
+        return {"$extension": self._write_items(parts)}
+
+    def _write_member(self, member: Enum, key: str) -> object:
+        name = member_name(member)
+        data = self.samples[key, name] = {key: self.write(name)}
+        return data
 
     def _write_items(self, items: list[object]) -> list[object]:
         self._count(2 * len(items))  # each item has a character, and a comma or a bracket
@@ -209,10 +280,23 @@ class ValueWriter:
             raise refusal.within(f"[{len(written)}]") from None
         return written
 
-    def _is_json_key(self, key: object) -> bool:
-        if type(key) is not str or key.startswith("$") or id(key) in self._shared_names:
-            return False
-        return key.isascii() or not _SURROGATE.search(key)
+    def _write_dict(self, entries: dict[Any, object]) -> object:
+        for key in entries:
+            is_json = (
+                type(key) is str
+                and key[:1] != "$"
+                and id(key) not in self._shared_names
+                and (key.isascii() or not _SURROGATE.search(key))
+            )
+            if not is_json:
+                return self._write_pairs(entries)
+        return self._write_entries(entries)
+
+    def _write_pairs(self, entries: dict[Any, object]) -> object:
+        data: dict[str, Any] = self._write_form(entries, FORMS[dict])
+        # Decoding hashes the keys, and only holds the values.
+        self.checks.append({tag: [[key, None] for key, _ in pairs] for tag, pairs in data.items()})
+        return data
 
     def _write_entries(self, entries: dict[str, object]) -> dict[str, object]:
         self._count(sum(map(len, entries)) + len('"":0,') * len(entries))
@@ -224,21 +308,29 @@ class ValueWriter:
                 raise refusal.within_key(key) from None
         return written
 
-    def _write_form(self, value: Any, form: Form) -> object:
-        if class_of(value) in _COPIED and len(value) > self._room:
+    def _write_form(self, value: Any, form: Form) -> dict[str, object]:
+        if type(value) in _COPIED and len(value) > self.room:
             raise TooLarge(over_limit(self._max_bytes))
-        data = self.write(form.simplify(value))
-        if class_of(value) in {set, frozenset}:
-            expect_list(data).sort(key=to_json)  # make the order independent of PYTHONHASHSEED
-        elif class_of(value) in {Omitted, OmittedError}:
-            self.omitted_count += 1
-        return {f"${form.tag}": data}
+        return {f"${form.tag}": self.write(form.simplify(value))}
+
+    def _write_set(self, items: set[object] | frozenset[object]) -> object:
+        data = self._write_form(items, FORMS[type(items)])
+        [written] = data.values()
+        expect_list(written).sort(key=to_json)  # make the order independent of PYTHONHASHSEED
+        return data
+
+    def _write_omitted(self, value: Omitted | OmittedError) -> object:
+        if type(value) is Omitted and value.__unloaded__ is not None:
+            return {f"${value.__unloaded__.class_name}": value.__unloaded__.data}
+        data = self._write_form(value, FORMS[type(value)])
+        self.omitted_count += 1
+        return data
 
     def _write_registered(self, value: object, conversion: Conversion) -> object:
-        room = self._room
+        room = self.room
 
         def write_encoded(instance: object) -> object:
-            self._room = room  # only one of the encodings that we compare is stored
+            self.room = room  # only one of the encodings that we compare is stored
             return self.write(conversion.encode(instance))
 
         data = write_encoded(value)
@@ -257,17 +349,8 @@ class ValueWriter:
             raise RefusedPart(reason, f"it would come back as {outlined(restored)}")
         return {"$registered": [conversion.name, data, self.write(quoted(value))]}
 
-    def _write_instance(self, value: Any) -> object:
+    def _write_without_layout(self, value: Any) -> object:
         cls = class_of(value)
-        if issubclass(cls, Enum):
-            return {self._key_of(cls): self.write(member_name(value))}
-        if is_mapped(cls):
-            raise RefusedPart(orm_object_message(cls))
-        layout = layout_of(cls)
-        if layout is not None:
-            if issubclass(cls, BaseException):
-                return ExceptionWriter(value, layout, self).write()
-            return {self._key_of(cls): write_object(value, layout, self)}
         content = models.content_of(value)
         if content is not NO_DEFAULT:
             data = self.write_part(content, "", is_hidden=True)
@@ -283,6 +366,33 @@ class ValueWriter:
             where = f"{cls.__qualname__} is not found in {cls.__module__}"
             raise RefusedPart(f"{where}; define it at top level")
         return f"${name}"
+
+
+def _checking(write: Write) -> Write:
+    return lambda writer, value: writer._checked(write, value)
+
+
+def _form_writer(cls: type[Any], form: Form) -> Write:
+    def write(writer: ValueWriter, value: object) -> object:
+        return writer._write_form(value, form)
+
+    return write if cls in _HOLDERS else _checking(write)
+
+
+_WRITERS_OF_BUILTINS: Final[dict[type[Any], Write]] = {
+    **{cls: _form_writer(cls, form) for cls, form in FORMS.items()},
+    list: ValueWriter._write_items,
+    dict: ValueWriter._write_dict,
+    **dict.fromkeys([set, frozenset], _checking(ValueWriter._write_set)),
+    **dict.fromkeys([Omitted, OmittedError], _checking(ValueWriter._write_omitted)),
+}
+
+
+@lru_cache(maxsize=1024)
+def _object_writer(reader: ValueReader, cls: Any, key: str) -> Write:
+    layout = layout_of(cls)
+    assert layout is not None  # our caller already has this class's layout
+    return object_writer(key, layout, _written_defaults(reader, cls))
 
 
 def is_mapped(cls: type[Any]) -> bool:
