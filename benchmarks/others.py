@@ -32,7 +32,7 @@ TOPIC = "others"
 
 ASK_BASELINES: Final = {"pykka": 24, "xoscar": 2.0}
 MEMORY_BASELINES: Final = {"pykka": 45, "xoscar": 3.5}
-BLOCKING_BASELINES: Final = {"ask_threadsafe": 6.0, "block_on": 7.0}
+BLOCKING_BASELINES: Final = {"ask_threadsafe": 1.3, "block_on": 1.8}
 
 NAMES: Final = ("pykka", "xoscar")
 

@@ -28,6 +28,15 @@ class Counting(pykka.ThreadingActor):  # type: ignore[misc]  # see `pykka`
         return message.number
 
 
+class Forwarding(pykka.ThreadingActor):  # type: ignore[misc]  # see `pykka`
+    def __init__(self, following: Any) -> None:
+        super().__init__()  # pyright: ignore[reportUnknownMemberType]  # see `pykka`
+        self.following = following
+
+    def on_receive(self, message: Any) -> Any:
+        return self.following.ask(message)
+
+
 class Pykka(Library):
     """The library on PyPI."""
 

@@ -178,13 +178,27 @@ async def test_the_hooks_of_overlapping_handlers_stay_on_the_loop(system: ActorS
     assert {thread for _, thread in threads} == {threading.get_ident()}
 
 
-@pytest.mark.parametrize("name", ["thread", "io"])
-async def test_the_hooks_of_a_bounded_dispatcher_stay_on_the_loop(
-    system: ActorSystem, name: str
-) -> None:
+@pytest.mark.parametrize("workers", [0, 2])
+async def test_a_def_hook_is_refused_if_the_system_takes_its_thread_away(workers: int) -> None:
     threads: list[tuple[str, int]] = []
-    async with ActorSystem("bounded", dispatchers={name: 1}) as bounded:
-        refs = [await bounded.spawn(partial(Noting, threads), dispatcher=name) for _ in range(3)]
+    actor: Any = partial(Noting, threads)
+    async with ActorSystem("bounded", dispatchers={"thread": 1}) as bounded:
+        with pytest.raises(TypeError, match=r"Noting has .*`def on_started`.*block the event loop"):
+            await bounded.spawn(pool(actor, workers) if workers else actor, dispatcher="thread")
+    assert [what for what, _ in threads] == ["__init__"]
+
+
+async def test_actors_without_such_a_hook_share_those_threads() -> None:
+    async with ActorSystem("bounded", dispatchers={"thread": 1}) as bounded:
+        refs = [await bounded.spawn(Blocking) for _ in range(3)]
+        used = {await ref.ask(Do(lambda _: threading.get_ident())) for ref in refs}
+    assert len(used) == 1
+
+
+async def test_the_hooks_of_a_named_dispatcher_stay_on_the_loop(system: ActorSystem) -> None:
+    threads: list[tuple[str, int]] = []
+    async with ActorSystem("bounded", dispatchers={"io": 1}) as bounded:
+        refs = [await bounded.spawn(partial(Noting, threads), dispatcher="io") for _ in range(3)]
         used = {await ref.ask(Do(lambda _: threading.get_ident())) for ref in refs}
     assert len(used) == 1
     assert {thread for _, thread in threads} == {threading.get_ident()}

@@ -53,7 +53,9 @@ class Draw:
         count = self.one_of(1, 1, 2)
         self._left = max(0, most_steps - count)
         choices = (send, *self._family.steps_of_clients)
-        return (send(self), *(self.one_of(*choices)(self) for _ in range(count - 1)))
+        first = send(self)
+        further = [self.one_of(*choices)(self) for _ in range(count - 1)]
+        return (*self._family.opening, first, *further)
 
     def hook(self, other: str) -> s.Steps:
         """Draw the steps of a hook. They cause no failure, which could repeat for ever."""
@@ -103,7 +105,7 @@ def with_busy_hooks(draw: Draw, other: str) -> b.Role:
 def ask(draw: Draw) -> s.Step:
     to = draw.actor()
     work = draw.work()
-    return draw.one_of(b.BlockOn(s.Ask(to, work)), b.AskThreadsafe(to, work))
+    return draw.one_of(b.BlockOnAsk(to, work), b.AskThreadsafe(to, work))
 
 
 def tell(draw: Draw) -> s.Step:
@@ -160,6 +162,7 @@ class Family(NamedTuple):
         receivers: The actors that steps may name.
         links: The possible lengths of the chain.
         most_steps: The limit of one scenario, without the steps of hooks.
+        opening: The steps with which each client begins.
     """
 
     steps: tuple[Callable[[Draw], s.Step], ...] = ()
@@ -168,6 +171,7 @@ class Family(NamedTuple):
     receivers: tuple[str, ...] = ("a", "b")
     links: tuple[int, ...] = (0,)
     most_steps: int = 5
+    opening: s.Steps = ()
 
 
 FAMILIES: Final = {
@@ -185,6 +189,15 @@ FAMILIES: Final = {
     ),
     "a small dispatcher": Family((ask, fail), roles=(sharing_a_thread, sharing_a_thread, blocking)),
     "chains": Family(receivers=("chain", "chain", "b"), links=(2, 3), most_steps=4),
+    # After its first ask, `a` is in demand, so its thread takes the next messages itself.
+    "runs": Family(
+        (tell, fail, stop_nowait, stop_nowait, set_timer, become),
+        (stop,),
+        (blocking,),
+        receivers=("a", "a", "b"),
+        most_steps=4,
+        opening=(b.AskThreadsafe("a"),),
+    ),
     "all together": Family(
         (ask, ask_child, become, fail, set_timer, stop, stop_nowait, watch),
         (stop, stop),

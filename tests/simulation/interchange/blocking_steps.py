@@ -252,6 +252,16 @@ class AskThreadsafe(Tell):
         return reply.result()
 
 
+@dataclass(frozen=True)
+class BlockOnAsk(AskThreadsafe):
+    """Unlike `BlockOn`, it passes the very coroutine of `ref.ask`, which may need no task."""
+
+    @override
+    def call(self, stage: Stage, name: str) -> object:
+        ref, job, _ = self._sent(stage, name)
+        return stage.system.block_on(ref.ask(job))
+
+
 class StepOfActor(Step):
     """A call of the context, which looks the same in a thread and on the loop."""
 

@@ -28,6 +28,7 @@ from simulation.interchange.blocking_steps import (
 from simulation.interchange.families import check_with_shrinking
 from simulation.interchange.oracle import assert_reached, in_the_same_logs
 from simulation.interchange.steps import Ask, Raise, Step, Stop, Tell, Work
+from thread_runs import PATHS, force_runs
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -48,6 +49,29 @@ def _no_log() -> Iterator[None]:
 def test_the_logs_of_each_live_run_are_those_of_a_simulated_order(family: str, count: int) -> None:
     for seed in seeds(count):
         check_with_shrinking(assert_live_run_is_simulated, scenario_of(family, f"{count} {seed}"))
+
+
+@pytest.mark.parametrize("count", [3, pytest.param(30, marks=pytest.mark.campaign)])
+@pytest.mark.parametrize("family", FAMILIES)
+def test_so_are_they_if_each_message_begins_a_run_of_its_thread(
+    family: str, count: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    force_runs(monkeypatch)
+    for seed in seeds(count):
+        scenario = scenario_of(family, f"runs {count} {seed}")
+        check_with_shrinking(assert_live_run_is_simulated, scenario)
+
+
+_MOST_SCENARIOS: Final = 300
+
+
+def test_the_generator_reaches_each_path_of_a_run(monkeypatch: pytest.MonkeyPatch) -> None:
+    seen = force_runs(monkeypatch)
+    for seed in range(_MOST_SCENARIOS):
+        check_with_shrinking(assert_live_run_is_simulated, scenario_of("runs", f"paths {seed}"))
+        if all(seen[path] for path in PATHS):
+            return
+    pytest.fail(f"some paths were not reached: { {path: seen[path] for path in PATHS} }")
 
 
 def asks(to: str, *steps: Step) -> Step:

@@ -3,8 +3,11 @@
 Each message is a callback that the system's loop is asked to call. A loop that closes silently
 drops its callbacks, so these objects notice in `__del__` that they were never finished.
 
-If the sender is a handler in a thread, the message is sent in the name of its actor. And if that
-handler blocks for the reply, its actor waits for the reply too, so that deadlock detection sees it.
+A simple message to an actor whose thread is in a `ThreadRun` needs no callback: the sender appends
+it to that run. It must not overtake one that is still on its way through the loop, so the mailbox
+counts those.
+
+If the sender is a handler in a thread, the message is sent in the name of its actor.
 
 A tell to a mailbox that blocks its senders waits only if that mailbox seems to be full. A thread
 must not need the event loop for each tell, because the loop may be waiting for that thread. If
@@ -19,25 +22,30 @@ from concurrent.futures import Future
 from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, final, override
+from threading import get_ident
+from typing import TYPE_CHECKING, Any, Final
 
 from effactor._internal.arguments import Duration
-from effactor.actors._errors import ActorStopped, Deadlock, MailboxFull
-from effactor_interpreters.runtime.asking.ask import PendingAsk, ask_nowait, begin_waiting
+from effactor.actors._errors import ActorStopped, MailboxFull
+from effactor.programs._step_keys import get_current_scope, unstored_work
+from effactor_interpreters.runtime.asking.ask import ask_nowait
 from effactor_interpreters.runtime.asking.asker import ask_seconds
 from effactor_interpreters.runtime.asking.awaited_threads import job_of_this_thread, watch_for_cycle
+from effactor_interpreters.runtime.asking.thread_futures import (
+    DirectReply,
+    FutureForThread,
+    wait_for_reply,
+)
 from effactor_interpreters.runtime.state.dead_letters import NOBODY, UNDELIVERED
+from effactor_interpreters.runtime.state.envelope import (
+    ACTS_FOR,
+    MessageEnvelope,
+    attributed_to_message,
+)
 from effactor_interpreters.runtime.state.held_sends import try_hold
 from effactor_interpreters.runtime.state.loop_checks import check_not_forked
 from effactor_interpreters.runtime.state.mailbox import why_stopped
-from effactor_interpreters.runtime.state.replies import (
-    Link,
-    Wait,
-    outcome,
-    reject,
-    settle,
-    wait_for,
-)
+from effactor_interpreters.runtime.state.replies import outcome
 from effactor_interpreters.runtime.state.runs import acting_as
 from effactor_interpreters.runtime.state.thread_turn import turn_of_thread
 from effactor_interpreters.runtime.turns.current_task import running_loop
@@ -48,7 +56,7 @@ if TYPE_CHECKING:
     from effactor.actors._envelope import SendOptions
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.mailbox import MessageQueue
-    from effactor_interpreters.runtime.state.system import System
+    from effactor_interpreters.runtime.state.thread_run import ThreadRun
 
 _LOOP_CLOSED: Final = "cannot be reached: the event loop of its system is closed"
 
@@ -71,6 +79,9 @@ def tell_from_thread(cell: Cell, message: object, options: SendOptions | None = 
         # Record the dead letter here. If the process exits, the event loop may never run again.
         system.dead_letter(message, cell.full_path, why_stopped(cell), NOBODY)
         return
+    run = _run_to_append_to(cell) if options is None else None
+    if run is not None and _try_append(run, message, None):
+        return
     queue = cell.queue
     capacity = None if queue is None else queue.blocking_capacity
     if queue is None or capacity is None or system.loop.is_closed():
@@ -81,6 +92,40 @@ def tell_from_thread(cell: Cell, message: object, options: SendOptions | None = 
         _tell_to_blocking_mailbox(queue, message, options, None)
     else:
         _wait_for_room(queue, capacity, message, options)
+
+
+def try_ask_directly(cell: Cell, message: object) -> DirectReply | None:
+    """Append an ask without a timeout to the actor's run. Return None if nothing was sent."""
+    run = _run_to_append_to(cell)
+    if run is None:
+        return None
+    reply = DirectReply(cell, message)
+    return reply if _try_append(run, message, reply) else None
+
+
+def _run_to_append_to(cell: Cell) -> ThreadRun | None:
+    """Return the actor's run, unless this thread's message needs the event loop."""
+    queue = cell.queue
+    if queue is None or (run := queue.run) is None or queue.on_their_way:
+        return None
+    system = cell.system
+    if system.traced or system.closing or get_ident() == system.thread or system.loop.is_closed():
+        return None
+    # In these cases the sender's work may give the message an id or a cause. See `new_envelope`.
+    is_part_of_step = get_current_scope() is not None or unstored_work.get() is not None
+    if is_part_of_step or system.inheritable_state_count or ACTS_FOR.get() is not None:
+        return None
+    return run
+
+
+def _try_append(run: ThreadRun, message: object, reply: DirectReply | None) -> bool:
+    cell = run.cell
+    envelope = MessageEnvelope(cell, message, "tell" if reply is None else "ask", None, None, None)
+    envelope.reply = reply
+    turn = turn_of_thread()
+    if turn is not None and turn.cell.system is cell.system:
+        envelope.attribute_to(turn.cell, turn.envelope)
+    return envelope.is_simple and run.try_append(envelope)
 
 
 def _wait_for_room(
@@ -157,9 +202,13 @@ def ask_from_thread(
         )
     # Validate the timeout now, so that any error is raised in the caller's thread.
     seconds = ask_seconds(cell.system, timeout, "ask_threadsafe")
+    if seconds is None and options is None:  # only the event loop has timers
+        reply = try_ask_directly(cell, message)
+        if reply is not None:
+            return reply
     asking = _AskFromThread(cell, message, timeout, options)
     if seconds is None:
-        asking.future_for_thread.ask_without_timeout = weakref.ref(asking)
+        asking.future_for_thread.wait_on_loop = partial(_wait_as, weakref.ref(asking))
     asking.future_for_thread.add_done_callback(
         partial(_forward_cancellation, cell, weakref.ref(asking))
     )
@@ -167,63 +216,9 @@ def ask_from_thread(
     return asking.future_for_thread
 
 
-@final
-class _FutureForThread(Future[Any]):
-    """The future that `ask_threadsafe` returns. A handler that blocks on it may close a cycle."""
-
-    ask_without_timeout: weakref.ref[_AskFromThread] | None = None
-
-    @override
-    def result(self, timeout: float | None = None) -> Any:
-        self._wait_as_actor(timeout)
-        return super().result(timeout)
-
-    @override
-    def exception(self, timeout: float | None = None) -> BaseException | None:
-        self._wait_as_actor(timeout)
-        return super().exception(timeout)
-
-    def _wait_as_actor(self, timeout: float | None) -> None:
-        """In a handler's thread, let the actor wait for a reply that nothing else would replace."""
-        asking = self.ask_without_timeout
-        turn = turn_of_thread()
-        if turn is None or asking is None or timeout is not None or self.done():
-            return
-        try:
-            turn.wait_for(partial(_wait_for_reply, turn.cell.system, asking))
-        except asyncio.CancelledError:
-            self.cancel()
-            raise
-
-
-# Python's errors and `repr` show this name, and users know the object as a `Future`.
-_FutureForThread.__name__ = "Future"
-
-
-@final
-class _WaitForFuture(Wait):
-    """An actor's wait for an ask that is answered through the future *reply*."""
-
-    __slots__ = ("_reply", "_world")
-
-    def __init__(self, target: Cell, message: object, reply: asyncio.Future[object]) -> None:
-        super().__init__(target, message)
-        self._reply = reply
-        self._world = target.system.world
-        reply.add_done_callback(lambda _: settle(self))
-
-    @override
-    def link(self) -> Link | None:
-        self.worker = getattr(self._reply, "worker", None)
-        is_answered = self._reply.done() or self._world.is_reply_in_transit(self._reply)
-        return None if is_answered else super().link()
-
-
-async def _wait_for_reply(system: System, asking: weakref.ref[_AskFromThread]) -> None:
-    """Wait until an ask has its outcome. If the wait would be a deadlock, that is the outcome."""
+async def _wait_as(asking: weakref.ref[_AskFromThread], asker: Cell) -> None:
     ask = asking()
-    asker = system.current_cell()
-    if ask is not None and asker is not None:
+    if ask is not None:
         await ask.wait_as(asker)
 
 
@@ -317,7 +312,7 @@ class _AskFromThread:
     _message: object
     _timeout: Duration | None
     _options: SendOptions | None
-    future_for_thread: _FutureForThread = field(default_factory=_FutureForThread)
+    future_for_thread: FutureForThread = field(default_factory=FutureForThread)
     # A weak reference to the reply's future. If the loop closes early, this object must be freed,
     # because its `__del__` wakes the waiting thread. So nothing may keep it alive in that case.
     # `future_for_thread` refers to this object weakly for the same reason.
@@ -342,21 +337,9 @@ class _AskFromThread:
 
     async def wait_as(self, asker: Cell) -> None:
         """Wait for the outcome in a handler of *asker*. This runs on that actor's event loop."""
-        target = self._cell
-        if self.reply is None or target.system.loop is not asker.system.loop:
-            return
-        reply = self.reply()
-        if reply is None:
-            return
-        wait = _WaitForFuture(target, self._message, reply)
-        if wait.link() is None:
-            return
-        try:
-            begin_waiting(target, PendingAsk(wait), self._message, None, asker)
-            await wait_for(wait)
-        except Deadlock as deadlock:
-            reject(reply, deadlock)
-            target.system.world.on_ask_cancelled(target)
+        reply = None if self.reply is None else self.reply()
+        if reply is not None:
+            await wait_for_reply(self._cell, self._message, reply, asker)
 
     def _replied(self, reply: asyncio.Future[object]) -> None:
         if reply.cancelled():
@@ -400,6 +383,10 @@ def _forward_cancellation(
 
     with suppress(RuntimeError, ActorStopped):  # if the loop is closed, there is nothing to cancel
         cell.system.world.from_thread("ask_threadsafe", cancel)
+    # The actor's thread cannot see the cancellation yet, so it must not take the message.
+    queue = cell.queue
+    if queue is not None and (run := queue.run) is not None:
+        run.end_soon()
 
 
 def _call_on_actor_loop(
@@ -407,13 +394,26 @@ def _call_on_actor_loop(
 ) -> None:
     turn = turn_of_thread()
     if turn is not None and turn.cell.system is cell.system:
-        function = partial(_call_as, turn.cell, function)
+        function = partial(_call_as, turn.cell, turn.envelope, function)
+    queue = cell.queue
+    if queue is not None and queue.has_own_thread:
+        token = object()
+        queue.on_their_way.add(token)
+        function = partial(_arrive, queue, token, function)
     try:
         cell.system.world.from_thread(what, function)
     except RuntimeError as error:
         raise ActorStopped(cell.full_path, message, _LOOP_CLOSED) from error
 
 
-def _call_as(sender: Cell, function: Callable[[], None]) -> None:
-    with acting_as(sender):
+def _arrive(queue: MessageQueue, token: object, send: Callable[[], None]) -> None:
+    try:
+        send()
+    finally:
+        queue.on_their_way.discard(token)
+
+
+def _call_as(sender: Cell, cause: MessageEnvelope | None, function: Callable[[], None]) -> None:
+    """Send in the name of a handler. In a `ThreadRun`, its thread may be at a later message."""
+    with acting_as(sender), attributed_to_message(sender, cause):
         function()

@@ -14,6 +14,7 @@ Handlers:
 Threads, and the calls of programs:
 
 * `dispatchers`: dispatchers by name, an actor's own thread, and the pool of `free_thread`
+* `thread_runs`: begins a run of an actor's own thread, and finishes what it hands back
 * `daemon_threads`: an executor that works while the process exits, and does not delay the exit
 * `thread_calls`: runs `free_thread`; a cancelled call, and threads that outlast the system
 * `task_calls`: runs the awaitable of `free_call` in a task, and waits for a cancelled one

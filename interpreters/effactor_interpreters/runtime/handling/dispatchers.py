@@ -15,6 +15,7 @@ Invariants:
 from __future__ import annotations
 
 import itertools
+import math
 import sys
 from collections.abc import Mapping
 from concurrent.futures import Executor, ThreadPoolExecutor
@@ -32,6 +33,7 @@ from effactor.actors._spawn_options import DEFAULT, Props
 from effactor_interpreters.runtime.handling.daemon_threads import DaemonThreads
 from effactor_interpreters.runtime.state.hosts import Hosts, Placement
 from effactor_interpreters.runtime.state.parts import Part
+from effactor_interpreters.runtime.state.thread_run import LINGER, ThreadRun
 from effactor_interpreters.runtime.state.thread_turn import ThreadTurn, is_def_hook
 
 if TYPE_CHECKING:
@@ -93,22 +95,23 @@ class Dispatcher:
         self, cell: Cell, envelope: MessageEnvelope, handler: Callable[..., Any], message: object
     ) -> Any:
         """Run a handler in a thread, and return what it returns."""
+        turn = ThreadTurn(cell, envelope)
         try:
-            return await self._run(
-                ThreadTurn(cell, envelope), partial(handler, cell.actor, message)
-            )
+            return await self._serve(turn, turn.run, partial(handler, cell.actor, message))
         except NoGuardHolds:
             raise envelope.unhandled(cell) from None
 
-    async def _run(self, turn: ThreadTurn, function: Callable[[], object]) -> object:
+    async def _serve(self, turn: ThreadTurn, job: Callable[..., object], *args: object) -> object:
+        """Run *job* in a thread, and serve its *turn* until it has returned."""
         cell = turn.cell
-        future = self.executor().submit(turn.run, function)
+        future = self.executor().submit(job, *args)
         turn.future = future
         cell.extras.thread_turn = turn
         try:
             await turn.serve()
         finally:
             cell.extras.thread_turn = None
+            self._on_turn_end(turn)
             # A handler that is being closed may be in another context, and its actor is ending.
             if future.done() and not isinstance(sys.exception(), GeneratorExit):
                 turn.keep_variables()
@@ -116,6 +119,9 @@ class Dispatcher:
                 self._on_abandoned(turn)
             turn.end()
         return future.result()
+
+    def _on_turn_end(self, turn: ThreadTurn) -> None:
+        """React to the end of our wait for a thread, which may still be running."""
 
     def _on_abandoned(self, turn: ThreadTurn) -> None:
         """Log that we no longer wait for a handler or hook that is still running."""
@@ -146,7 +152,11 @@ class OwnThread(Dispatcher):
         """
         super().__init__(THREAD, 1)
         self._is_stuck = False
+        self._last_use = -math.inf  # when a handler last returned, from `World.clock`
         self._start(cell)
+        queue = cell.queue
+        if queue is not None and queue.inbox is None and not cell.system.world.is_simulated:
+            queue.has_own_thread = True
 
     def _start(self, cell: Cell) -> None:
         if cell.system.world.is_simulated:
@@ -158,7 +168,8 @@ class OwnThread(Dispatcher):
             raise RuntimeError(
                 f'{cell.full_path} has dispatcher="thread", but its thread cannot be started '
                 f"({error}); to let all such actors share a bounded number of threads, write "
-                'ActorSystem(dispatchers={"thread": 8})'
+                'ActorSystem(dispatchers={"thread": 8}), and move the work of their `def` hooks '
+                "into their handlers"
             ) from error
         self._own_executor = thread
 
@@ -169,12 +180,35 @@ class OwnThread(Dispatcher):
             self._is_stuck = False
             self.end()
             self._start(cell)
-        return await self._run(ThreadTurn(cell, None), hook)
+        turn = ThreadTurn(cell, None)
+        return await self._serve(turn, turn.run, hook)
+
+    async def serve_run(self, run: ThreadRun) -> object:
+        """Let the thread do a run, and return what `ThreadRun.work` returns."""
+        return await self._serve(run, run.work)
+
+    def was_just_used(self, cell: Cell) -> bool:
+        """Return whether a handler has returned within the last `LINGER` seconds."""
+        return cell.system.world.clock() - self._last_use < LINGER
+
+    @override
+    def _on_turn_end(self, turn: ThreadTurn) -> None:
+        if isinstance(turn, ThreadRun):
+            turn.close()
+        if turn.envelope is not None:
+            self._last_use = turn.cell.system.world.clock()
 
     @override
     def _on_abandoned(self, turn: ThreadTurn) -> None:
+        if isinstance(turn, ThreadRun) and turn.envelope is None:
+            return  # the thread was between two messages, and is about to return
         self._is_stuck = True
         super()._on_abandoned(turn)
+
+
+def _def_hooks(actor: Actor[Any]) -> list[str]:
+    """Return the names of the hooks that *actor* has written as a `def`."""
+    return [name for name in _HOOKS if is_def_hook(getattr(actor, name), name)]
 
 
 def _public_methods(cls: type[object]) -> list[str]:
@@ -295,7 +329,7 @@ class Dispatchers(Part):
             return dispatcher
         methods = _public_methods(type(cell.actor))
         has_handler = bool(behavior.handled) or behavior.catch_all is not None
-        has_def_hook = any(is_def_hook(getattr(cell.actor, hook), hook) for hook in _HOOKS)
+        has_def_hook = bool(_def_hooks(cell.actor))
         runs_hook = has_def_hook and self._gives_own_threads(name) and not overlaps
         # Public methods without any handler are more likely to lack their decorator.
         if runs_hook and (has_handler or not methods):
@@ -317,9 +351,18 @@ class Dispatchers(Part):
 
         Raises:
             RuntimeError: If the thread cannot be started.
+            TypeError: If a `def` hook needs the thread, but the system shares such threads.
         """
         if self._gives_own_threads(name):
             cell.extras.own_thread = OwnThread(cell)
+        elif name == THREAD and name not in self.hosts and (hooks := _def_hooks(cell.actor)):
+            raise TypeError(
+                f'spawn: {type(cell.actor).__name__} has dispatcher="thread" and `def {hooks[0]}`, '
+                'but with ActorSystem(dispatchers={"thread": ...}) it has no thread of its own, so '
+                "that hook would block the event loop; remove that setting, and give the actors "
+                "that may share threads a dispatcher with another name; or write the hook as "
+                "`async def`, if it does not block"
+            )
 
     def _gives_own_threads(self, name: str) -> bool:
         is_replaced = THREAD in self.hosts or self._thread_pools[THREAD] is not self._default_pool

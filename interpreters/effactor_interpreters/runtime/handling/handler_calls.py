@@ -29,6 +29,10 @@ def call_handler(
         Unhandled: If no handler takes the message.
         MessageDropped: If the message is from a cancelled timer.
     """
+    if envelope.outcome_in_run is not None:
+        outcome = envelope.outcome_in_run()
+        envelope.outcome_in_run = None
+        return outcome
     if cell.system.slow is not None and not is_timed:
         timer = StepTimer(cell, type(message))
         answer = timer.run(partial(call_handler, is_timed=True), cell, envelope, message)

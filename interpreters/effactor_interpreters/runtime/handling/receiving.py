@@ -129,11 +129,7 @@ def receive(envelope: MessageEnvelope, cell: Cell, *, is_prepared: bool = False)
             raise
         answer = None
     finally:
-        envelope.is_being_handled = False
-        # Later messages may keep a reference to this envelope. Clear these fields, so that they do
-        # not also keep the reply and an ever-growing chain of causes alive.
-        envelope.reply = None
-        envelope.caused_by = None
+        envelope.end_handling()
         extras.envelope = outer_envelope
         if router is not None:
             ACTS_FOR.set(router)

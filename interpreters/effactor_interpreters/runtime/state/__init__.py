@@ -11,6 +11,7 @@ An actor:
 * `mailbox`: system messages come first; senders that wait for room; removes cancelled and expired
   asks; the mailbox of an actor that has stopped
 * `thread_turn`: lets a handler in a thread hand work to its actor on the event loop
+* `thread_run`: an actor's own thread handles many messages in one turn
 * `stash`: stashed messages, and where `stash` is refused
 
 A message:

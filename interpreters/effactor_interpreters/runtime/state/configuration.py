@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.envelope import MessageEnvelope
     from effactor_interpreters.runtime.state.replies import Link
+    from effactor_interpreters.runtime.state.thread_run import ThreadRun
     from effactor_interpreters.runtime.turns.current_task import Steps
     from effactor_interpreters.runtime.turns.turn import Driver
     from effactor_interpreters.storage.store import StoredName
@@ -186,6 +187,13 @@ class ActorThread(ThreadRunner, Protocol):
 
     async def run_hook(self, cell: Cell, hook: Callable[[], object]) -> object:
         """Run a hook in the thread, and return what it returns."""
+
+    async def serve_run(self, run: ThreadRun) -> object:
+        """Let the thread do a run, and return what `ThreadRun.work` returns."""
+
+    def was_just_used(self, cell: Cell) -> bool:
+        """Return whether a handler has returned within the last `LINGER` seconds."""
+        ...
 
     def end(self) -> None:
         """End the thread."""

@@ -23,6 +23,7 @@ Invariants:
   inbox is swept only for some of the messages that find it full: see `_is_sweep_due`.
 * If other threads may tell, `_lock` guards the inbox, which therefore needs no lock of its own.
   Replies are settled and listeners are called without the lock, on the event loop.
+* During a `ThreadRun`, `items` changes only through that run, or after `close_run`.
 * An inbox that raises does not end the actor, and an ask that it fails to take gets an error.
 * `len` may be too high, because users can write an inbox. Then `popleft` returns `PROBE`.
 
@@ -79,6 +80,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.configuration import Configuration
     from effactor_interpreters.runtime.state.replies import Reply, Waiting
+    from effactor_interpreters.runtime.state.thread_run import ThreadRun
 
 Q = TypeVar("Q", bound="Queued")
 
@@ -235,7 +237,10 @@ class MessageQueue:
         items: Items that are handled before any message in the inbox.
         inbox: Where users' messages wait. None if they wait in `items`, and after `close`.
         blocked: The senders that wait for room in the inbox.
-        on_their_way: One token for each `tell_threadsafe` that the event loop has yet to put in.
+        on_their_way: One token for each message of a thread that the event loop has yet to put in.
+            Only blocking inboxes and mailboxes with `has_own_thread` count them.
+        has_own_thread: Whether the actor has a real thread that could take messages from `items`.
+        run: Set while that thread does so.
         thread: The thread of the event loop, if other threads may tell; else None.
         is_fifo: Whether the inbox is a simple FIFO queue, whose messages need no envelopes.
         is_direct: Whether `try_put_directly` may bypass the methods of the inbox.
@@ -259,6 +264,8 @@ class MessageQueue:
         self.inbox: Inbox | None = inbox
         self.blocked: BlockedSenders = BlockedSenders()
         self.on_their_way: set[object] = set()
+        self.has_own_thread: bool = False
+        self.run: ThreadRun | None = None
         self.thread: int | None = get_ident() if is_threaded else None
         self.is_fifo: bool = is_simple and type(inbox) is FifoInbox
         self.is_direct: bool = self.is_fifo or (is_simple and inbox is None)
@@ -322,6 +329,9 @@ class MessageQueue:
 
     def __len__(self) -> int:
         length = len(self.items) + self.waiting
+        run = self.run  # the exporter of metrics calls this from its own thread
+        if run is not None:
+            length += len(run.appended)
         if self._graceful_stop is not None and not self._awaits_retry:
             length += 1
         return length
@@ -395,7 +405,13 @@ class MessageQueue:
             # messages directly. Send those messages through the normal path.
             self.cell.tell_nowait(item)
 
+    def close_run(self) -> None:
+        """Keep all threads away from `items`, before a change anywhere but at their end."""
+        if self.run is not None:
+            self.run.close()
+
     def appendleft(self, item: object) -> None:
+        self.close_run()
         self.items.appendleft(item)
 
     def put(self, item: object) -> None:
@@ -416,7 +432,10 @@ class MessageQueue:
 
     def put_now(self, item: object) -> None:
         """Queue an item ahead of all messages in the inbox, and wake the actor."""
-        self.items.append(item)
+        if self.run is None:
+            self.items.append(item)
+        else:
+            self.run.put(item)
         self._wake()
 
     def _put_message(self, inbox: Inbox, envelope: MessageEnvelope) -> None:
@@ -829,6 +848,7 @@ class MessageQueue:
 
         It takes at most *limit* of them; None means any number.
         """
+        self.close_run()
         taken: list[MessageEnvelope] = []
 
         def take(item: Queued) -> bool:
@@ -856,6 +876,7 @@ class MessageQueue:
 
     def close(self) -> list[object]:
         """Remove and return all items, because the actor is stopping. The caller rejects them."""
+        self.close_run()
         items = list(self.items)
         self.items.clear()
         self._graceful_stop = None
@@ -962,6 +983,7 @@ def on_ask_cancelled(cell: Cell) -> None:
     if type(mailbox) is deque:
         _remove_cancelled(mailbox)
     elif type(mailbox) is MessageQueue:
+        mailbox.close_run()
         _remove_cancelled(mailbox.items)
         mailbox.forget_cancelled_asks()
 

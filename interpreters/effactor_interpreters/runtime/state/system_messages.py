@@ -61,6 +61,18 @@ class HandleWaiting(SystemMessage):
 HANDLE_WAITING = HandleWaiting()
 
 
+@final
+class RunInThread(SystemMessage):
+    """Makes an actor's own thread take the waiting messages. See `ThreadRun`."""
+
+    @override
+    def __repr__(self) -> str:
+        return "the waiting messages"
+
+
+RUN_IN_THREAD = RunInThread()
+
+
 @dataclass(eq=False, repr=False, slots=True)
 class StopRequest(SystemMessage):
     """Stop the actor."""

@@ -26,7 +26,7 @@ from contextvars import Context, ContextVar, copy_context
 from functools import partial, wraps
 from inspect import iscoroutinefunction
 from threading import get_ident
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, ParamSpec, TypeVar, final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, ParamSpec, TypeVar
 
 from effactor._internal.quoting import text_of
 from effactor.actors._actor import Actor
@@ -49,10 +49,10 @@ if TYPE_CHECKING:
 A = TypeVar("A")
 P = ParamSpec("P")
 
-_CURRENT_TURN: Final[ContextVar[ThreadTurn | None]] = ContextVar(
+_CURRENT_CALL: Final[ContextVar[ThreadCall | None]] = ContextVar(
     "effactor_thread_turn", default=None
 )
-"""The turn for which the running code works. Only the context of its thread has it."""
+"""The call for which the running code works. Only the context of its thread has it."""
 
 SQLITE_IN_WRONG_THREAD: Final = "objects created in a thread"
 """Part of the message of `sqlite3` for a connection that another thread has opened.
@@ -67,7 +67,14 @@ OPEN_IN_ON_STARTED: Final = (
 )
 
 
-class _Request(NamedTuple):
+class ThreadCall(NamedTuple):
+    """One call of a handler or hook in a thread. The turn of a `ThreadRun` has many."""
+
+    turn: ThreadTurn
+    envelope: MessageEnvelope | None
+
+
+class ThreadRequest(NamedTuple):
     """Work that a thread has handed to its turn."""
 
     function: Callable[[], Any]
@@ -76,7 +83,6 @@ class _Request(NamedTuple):
     answer: Future[Any]
 
 
-@final
 class ThreadTurn:
     """Connects the thread that runs a handler or hook with the actor that waits for it.
 
@@ -97,7 +103,7 @@ class ThreadTurn:
         self._of_actor = cell.extras.thread_variables or ThreadVariables()
         cell.extras.thread_variables = self._of_actor
         self._variables = self._of_actor.take()
-        self._request: _Request | None = None  # has reached the loop, and has not begun
+        self._request: ThreadRequest | None = None  # has reached the loop, and has not begun
         self._answer: Future[Any] | None = None  # what the thread is blocked on
         self._wake_up: Reply | None = None
         self._has_returned = False
@@ -121,11 +127,11 @@ class ThreadTurn:
             self.cell.system.world.step_hooks().after_thread_call()
 
     def _run_as_current(self, function: Callable[[], A]) -> A:
-        token = _CURRENT_TURN.set(self)
+        token = _CURRENT_CALL.set(ThreadCall(self, self.envelope))
         try:
             return function()
         finally:
-            _CURRENT_TURN.reset(token)
+            _CURRENT_CALL.reset(token)
 
     def call(self, function: Callable[[], A]) -> A:
         """Let the actor call *function* on the event loop, and block until it has."""
@@ -148,7 +154,7 @@ class ThreadTurn:
         self._answer = answer
         if self._is_over:
             raise self._too_late()
-        request = _Request(function, is_awaited, self._changes_in(copy_context()), answer)
+        request = ThreadRequest(function, is_awaited, self._changes_in(copy_context()), answer)
         self.cell.system.world.from_thread("block_on", partial(self._on_request, request))
         return answer.result()
 
@@ -156,7 +162,7 @@ class ThreadTurn:
         return {
             variable: value
             for variable, value in variables.items()
-            if variable is not _CURRENT_TURN
+            if variable is not _CURRENT_CALL
             and self._initial_variables.get(variable, UNSET) is not value
         }
 
@@ -166,7 +172,7 @@ class ThreadTurn:
 
     # ------------------------------------------------------------ on the event loop
 
-    def _on_request(self, request: _Request) -> None:
+    def _on_request(self, request: ThreadRequest) -> None:
         self._request = request
         settle(self._wake_up)
 
@@ -197,6 +203,7 @@ class ThreadTurn:
                 try:
                     yield from wake_up
                 except CancelledError as error:
+                    self._on_cancelled()
                     if self.future.cancel() or system.out_of_time:
                         raise
                     cancellation = error
@@ -204,9 +211,28 @@ class ThreadTurn:
                 request.answer.set_exception(cancellation)
                 cancellation = None
             else:
-                yield from _perform(request).__await__()
+                yield from self._perform(request).__await__()
         if cancellation is not None:
             raise cancellation
+
+    def _on_cancelled(self) -> None:
+        """React to a cancellation that has yet to reach the thread."""
+
+    async def _perform(self, request: ThreadRequest) -> None:
+        """Do the work of *request*. Its result or its exception goes to the thread."""
+        try:
+            result = await self._do(request)
+        except GeneratorExit:
+            raise  # the runtime is closing the handler, and `end` will wake the thread
+        except BaseException as error:
+            request.answer.set_exception(error)
+        else:
+            request.answer.set_result(result)
+
+    async def _do(self, request: ThreadRequest) -> object:
+        with using_values(request.values):
+            result = request.function()
+            return await result if request.is_awaited else result
 
     def keep_variables(self) -> None:
         """Give the actor the context variables that the finished thread has set."""
@@ -232,29 +258,20 @@ def _advise_on_connection(error: Exception) -> None:
         error.add_note(OPEN_IN_ON_STARTED)
 
 
-async def _perform(request: _Request) -> None:
-    """Do the work of *request*. Its result or its exception goes to the thread."""
-    try:
-        with using_values(request.values):
-            result = request.function()
-            if request.is_awaited:
-                result = await result
-    except GeneratorExit:
-        raise  # the runtime is closing the handler, and `end` will wake the thread
-    except BaseException as error:
-        request.answer.set_exception(error)
-    else:
-        request.answer.set_result(result)
+def inherited_call() -> ThreadCall | None:
+    """Return the call of this thread, or of the thread whose context variables it has copied."""
+    return _CURRENT_CALL.get()
 
 
 def inherited_turn() -> ThreadTurn | None:
-    """Return the turn of this thread, or of the thread whose context variables it has copied."""
-    return _CURRENT_TURN.get()
+    """Return the turn of `inherited_call`."""
+    call = _CURRENT_CALL.get()
+    return None if call is None else call.turn
 
 
 def turn_of_thread() -> ThreadTurn | None:
     """Return the turn whose handler or hook this very thread is running, or None."""
-    turn = _CURRENT_TURN.get()
+    turn = inherited_turn()
     if turn is None or turn.thread != get_ident():
         return None
     # A user's executor may run its functions immediately, on the event loop.
@@ -266,10 +283,10 @@ def context_outside_of_turn() -> Context | None:
 
     Return None if the current context will do, because it belongs to no turn.
     """
-    if _CURRENT_TURN.get() is None:
+    if _CURRENT_CALL.get() is None:
         return None
     context = copy_context()
-    context.run(_CURRENT_TURN.set, None)
+    context.run(_CURRENT_CALL.set, None)
     return context
 
 

@@ -3,7 +3,8 @@
 Who awaits the work depends on the caller:
 
 * A handler or hook in a thread hands it to its actor. See `ThreadTurn`.
-* Any other thread has it awaited by a new task on the system's event loop. If the system has not
+* Any other thread appends a simple ask to the run of a busy blocking actor: see `block_on_ask.py`.
+* Otherwise it has the work awaited by a new task on the system's event loop. If the system has not
   started, it gets an event loop of its own, in a `LoopThread`.
 * A simulated `def` test that takes `sim` drives the event loop itself, so it runs the simulation
   until the work is done.
@@ -25,7 +26,7 @@ import threading
 from concurrent.futures import Future
 from functools import partial
 from inspect import CORO_CREATED, getcoroutinestate, isawaitable, iscoroutine
-from typing import TYPE_CHECKING, TypeVar, final, override
+from typing import TYPE_CHECKING, TypeVar, cast, final, override
 
 from effactor._internal.quoting import outlined
 from effactor.programs._structure import is_program
@@ -42,6 +43,7 @@ from effactor_interpreters.runtime.state.loop_checks import check_not_forked, wr
 from effactor_interpreters.runtime.state.owning_systems import ENTERED_SYSTEM, OWNING_SYSTEMS
 from effactor_interpreters.runtime.state.parts import Part
 from effactor_interpreters.runtime.state.thread_turn import context_outside_of_turn, turn_of_thread
+from effactor_interpreters.runtime.system.block_on_ask import block_for_reply, take_ask_call
 from effactor_interpreters.runtime.system.loop_thread import (
     LoopThread,
     call_on_loop,
@@ -100,6 +102,12 @@ def block_on(
         if turn is not None and turn.cell.system is system:
             return turn.wait_for(lambda: work)
         system.parts.get(OwnLoop).start_if_needed(start, shut_down)
+        ask = None if system.world.is_simulated else take_ask_call(work)
+        if ask is not None:
+            reply = ask.try_send(system)
+            if reply is not None:
+                return cast("A", block_for_reply(system, reply))
+            work = ask.coroutine()
         return _await_in_task(system, lambda: work)
     except KeyboardInterrupt, SystemExit:
         raise  # a signal has interrupted the wait, so the event loop may be starting the work now

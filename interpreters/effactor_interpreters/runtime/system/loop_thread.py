@@ -16,6 +16,7 @@ import threading
 import weakref
 from collections.abc import Callable
 from concurrent.futures import Executor, Future
+from contextlib import suppress
 from contextvars import Context
 from functools import partial
 from queue import Empty, SimpleQueue
@@ -89,8 +90,7 @@ class CallerThread(Executor):
         patience = None if is_in_simulation() else _SECONDS_BETWEEN_LOOKS
         while (job := self._next_job(patience, when_idle=check)) is not None:
             job()
-            if loop.is_closed() and not end.done():
-                raise RuntimeError("the event loop has closed before it has finished this call")
+            _check_can_end(end, loop)
 
     def _next_job(
         self, timeout: float | None, when_idle: Callable[[], None]
@@ -99,6 +99,23 @@ class CallerThread(Executor):
             return self._jobs.get(timeout=timeout)
         except Empty:
             return when_idle
+
+
+def block_until_done(
+    end: Future[Any], loop: asyncio.AbstractEventLoop, check: InterruptionCheck
+) -> None:
+    """Wait as `CallerThread.work_until` does, for a real thread that has no jobs."""
+    while True:
+        with suppress(TimeoutError):
+            end.exception(_SECONDS_BETWEEN_LOOKS)
+            return
+        _check_can_end(end, loop)
+        check()
+
+
+def _check_can_end(end: Future[Any], loop: asyncio.AbstractEventLoop) -> None:
+    if loop.is_closed() and not end.done():
+        raise RuntimeError("the event loop has closed before it has finished this call")
 
 
 def _settle(future: Future[A], function: Callable[[], A]) -> None:

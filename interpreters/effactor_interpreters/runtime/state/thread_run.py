@@ -1,0 +1,269 @@
+"""`ThreadRun`: an actor's own thread handles one message after another, without the event loop.
+
+A trip from the event loop to a thread and back costs many times as much as a small handler. So an
+actor that is in demand gives its thread a *run*: one `ThreadTurn` that lasts for many messages.
+
+The thread finishes only the messages about which the runtime has nothing to decide: a `def` handler
+gets a simple envelope, and returns a value. It gives that value straight to a waiting thread. At
+any other message the run ends. If the handler has already been called, the run *hands back* the
+message with its outcome, and both take the way of every other message. So failures, programs, the
+stash and stops know nothing of runs. A handler's calls of `self.context` and `block_on` go to the
+suspended turn, as always, and the run continues.
+
+At an empty mailbox the thread waits for a moment. Throughout the run, other threads append their
+messages themselves, so a busy actor needs no event loop at all.
+
+Invariants:
+
+* During a run the actor is suspended, so the event loop takes no message.
+* While a run is open, the mailbox grows only at its end. Whoever does more calls `close` first.
+  Each urgent stop does, so the handler that it meets is handed back.
+* A message that has left the mailbox is finished by the thread or handed back, and never both.
+* The thread does not take a message in the step of the event loop that has sent it. That step may
+  still cancel the message or stop the actor, and in a simulation it always could.
+* No thread appends while a thread's earlier message to this actor is on its way through the event
+  loop. `from_threads.py` sees to that, and ends the run if a cancellation is on that way.
+* A sending thread takes no lock. A signal handler could interrupt it, and wait for a shutdown.
+* A simulation has no runs. It chooses when each message begins, so it also tries "at once".
+
+Rejected:
+
+* Runs in shared threads. One actor could keep the others waiting.
+* Runs with middleware, listeners, tracing, limits or an inbox. Each needs the event loop for each
+  message, or would have to be written a second time for threads.
+* Letting a handler wait for another actor's thread without the event loop. That wait would need a
+  second detection of deadlocks, and a stop could not end it at once.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from concurrent.futures import Future
+from contextlib import suppress
+from contextvars import copy_context
+from functools import partial
+from queue import Empty, SimpleQueue
+from threading import RLock
+from typing import TYPE_CHECKING, Any, Final, final, override
+
+from effactor.actors._message import PLAIN_REPLY_TYPES
+from effactor_interpreters.runtime.state.envelope import MessageEnvelope, attributed_to_message
+from effactor_interpreters.runtime.state.handler_outcomes import WORK
+from effactor_interpreters.runtime.state.replies import settle
+from effactor_interpreters.runtime.state.thread_turn import ThreadRequest, ThreadTurn
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from effactor_interpreters.runtime.state.cell import Cell
+
+LINGER: Final = 0.01
+"""For how many seconds a thread waits at an empty mailbox, before it ends its run.
+
+An actor is in demand for as long after its last handler. Rarer messages get no run, because its
+end would cost them one more trip to the event loop.
+"""
+
+
+def may_have_run(cell: Cell) -> bool:
+    """Return whether the actor has a thread of its own, and nothing needs the event loop."""
+    queue = cell.queue
+    if queue is None or not queue.has_own_thread:
+        return False
+    settings = queue.configuration
+    system = cell.system
+    return not (
+        settings.has_limits
+        or settings.middlewares
+        or settings.persistence is not None
+        or settings.activation is not None
+        or system.traced
+        or system.closing
+        # Nobody shuts a private system down, and at its end a waiting thread would count as work.
+        or system.is_private
+    )
+
+
+def handler_in_run(cell: Cell, item: object) -> Callable[..., Any] | None:
+    """Return the handler that a run may call for *item*, or None if the event loop must decide."""
+    if type(item) is not MessageEnvelope or not item.is_simple or item.key is not None:
+        return None
+    if item.reply is not None and item.reply.done():
+        return None
+    if item.limit is not None and item.limit <= cell.system.time():
+        return None  # the timer of this ask is due
+    kind = type(item.message)
+    behavior = cell.behavior
+    return behavior.every.get(kind) if kind in behavior.plain else None
+
+
+@final
+class ThreadRun(ThreadTurn):
+    """One run of an actor's thread over the mailbox *items*.
+
+    Attributes:
+        envelope: The message that the thread has taken and not finished. After the run, the
+            message that it hands back.
+        since: When the thread took that message, from `World.clock`.
+        appended: The messages of other threads. They follow those in *items*.
+    """
+
+    def __init__(self, cell: Cell, items: deque[Any]) -> None:
+        super().__init__(cell, None)
+        self.since: float = 0.0
+        self.appended: deque[MessageEnvelope] = deque()
+        self._items = items
+        self._world = cell.system.world
+        # Guards `_items` and `envelope`. A `__del__` may send a message while its thread has it.
+        self._lock = RLock()
+        self._is_open = True
+        self._held_back: object = None  # the first item from the event loop's current step
+        self._is_asleep = False
+        self._wake_ups: SimpleQueue[None] = SimpleQueue()
+        if len(items) > 1:
+            self._hold_back(items[1])  # an ask may begin the run on its sender's stack
+
+    # ------------------------------------------------------------ in a sender's thread
+
+    def try_append(self, envelope: MessageEnvelope) -> bool:
+        """Add a message to the mailbox. Return False if the caller must use the event loop."""
+        if not self._is_open:
+            return False
+        self.appended.append(envelope)
+        if self._is_open:  # so `close` has yet to collect the message
+            self._wake_thread()
+            return True
+        try:
+            self.appended.remove(envelope)
+        except ValueError:
+            return True  # `close` has collected it
+        return False
+
+    def end_soon(self) -> None:
+        """End the run, so that the event loop has its turn before the next message begins."""
+        self._is_open = False  # the actor's thread or its turn will call `close`
+        self._wake_thread()
+
+    def _wake_thread(self) -> None:
+        if self._is_asleep:
+            self._is_asleep = False
+            self._wake_ups.put(None)
+
+    # ------------------------------------------------------------ on the event loop
+
+    def put(self, item: object) -> None:
+        """Add an item to the mailbox, behind all that other threads have appended."""
+        with self._lock:
+            self._collect_appended()
+            self._items.append(item)
+            if self._held_back is None and self._is_open:
+                self._hold_back(item)
+
+    def _hold_back(self, item: object) -> None:
+        self._held_back = item
+        self.cell.system.loop.call_soon(self._release)
+
+    def _release(self) -> None:
+        self._held_back = None
+        self._wake_thread()
+
+    def close(self) -> None:
+        """Let the thread take and finish no further message, and other threads append none."""
+        with self._lock:
+            self._is_open = False
+            self._collect_appended()
+        self._wake_thread()
+
+    def _collect_appended(self) -> None:
+        while self.appended:
+            try:
+                self._items.append(self.appended.popleft())
+            except IndexError:
+                return  # its sender has found the run closed, and has taken the message back
+
+    @override
+    def _on_cancelled(self) -> None:
+        self.close()
+
+    @override
+    async def _do(self, request: ThreadRequest) -> object:
+        try:
+            with attributed_to_message(self.cell, self.envelope):
+                return await super()._do(request)
+        finally:
+            if self._has_changed_turn():
+                self.close()
+
+    def _has_changed_turn(self) -> bool:
+        """Return whether work on the event loop has left something that the next handler needs.
+
+        That handler must see a context variable that was set, and must not get a cancellation.
+        """
+        driver = self.cell.driver
+        if driver is None or driver.must_cancel or driver.cancellations or driver.timeout_blocks:
+            return True
+        return bool(self._changes_in(copy_context()))
+
+    # ------------------------------------------------------------ in the actor's thread
+
+    def work(self) -> object:
+        """Handle messages. The result or exception is that of the message that is handed back."""
+        while (call := self._next_call()) is not None:
+            answer = self.run(call)
+            is_value = type(answer) in PLAIN_REPLY_TYPES or not isinstance(answer, WORK)
+            if not (is_value and self._try_finish(answer)):
+                return answer
+            del call, answer  # a waiting thread must not keep them alive
+        return None
+
+    def _next_call(self) -> Callable[[], object] | None:
+        """Take the next message, and return the call of its handler. None ends the run."""
+        while self._is_open and not self._has_item():
+            # Senders add their item and then read this flag. With the opposite order here, we see
+            # the item or they see the flag.
+            self._is_asleep = True
+            if self._is_open and not self._has_item():
+                try:
+                    self._wake_ups.get(timeout=LINGER)
+                except Empty:
+                    self.close()
+            self._is_asleep = False
+        cell = self.cell
+        system = cell.system
+        with self._lock:
+            may_take = self._is_open and not (system.closing or system.traced)
+            handler = handler_in_run(cell, self._items[0]) if may_take else None
+            if handler is None:
+                self.close()
+                return None
+            envelope: MessageEnvelope = self._items.popleft()
+            envelope.is_being_handled = True
+            self.envelope = envelope
+            self.since = self._world.clock()
+        return partial(handler, cell.actor, envelope.message)
+
+    def _has_item(self) -> bool:
+        with self._lock:
+            self._collect_appended()
+            return bool(self._items) and self._items[0] is not self._held_back
+
+    def _try_finish(self, answer: object) -> bool:
+        """Finish the current message. Return False if it must be handed back."""
+        with self._lock:
+            envelope = self.envelope
+            if envelope is None or not self._is_open:
+                return False
+            self.envelope = None
+            if envelope.reply is None or isinstance(envelope.reply, Future):
+                _finish(envelope, answer)
+            else:
+                # Only the event loop may settle this reply. It does so before it sees the run end.
+                with suppress(RuntimeError):  # the loop is closed, so nobody waits any more
+                    self._world.from_thread("a reply", partial(_finish, envelope, answer))
+        return True
+
+
+def _finish(envelope: MessageEnvelope, answer: object) -> None:
+    reply = envelope.reply
+    envelope.end_handling()
+    settle(reply, answer)
