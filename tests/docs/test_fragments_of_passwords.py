@@ -50,7 +50,7 @@ async def test_a_running_service_connects_with_the_new_password_of_its_file(
 
         sql("ALTER ROLE shop PASSWORD 'the-new-password'")
         await system.publish(NEWS, "on an open connection")
-        with pytest.raises(StoreFailed, match="the password in the file /"):
+        with pytest.raises(StoreFailed, match="check the user and the password"):
             async with ActorSystem(store=url):
                 pass
 

@@ -22,7 +22,6 @@ from urllib.parse import quote, urlencode
 
 from effactor_interpreters.storage.loop_time import LoopTimeout
 from effactor_interpreters.storage.postgres_options import OPTIONS
-from effactor_interpreters.storage.postgres_passwords import WRONG_PASSWORD, PasswordRefused
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -121,8 +120,6 @@ class Connector:
                 return await self._attempt(index, seconds)
             except Exception as error:
                 sqlstate = getattr(error, "sqlstate", None)
-                if sqlstate == WRONG_PASSWORD:
-                    raise PasswordRefused(error, self._destination) from None
                 if len(indexes) == 1 or (sqlstate and not sqlstate.startswith(_UNAVAILABLE)):
                     raise
                 errors[index] = error

@@ -28,8 +28,6 @@ if TYPE_CHECKING:
     from effactor_interpreters.storage.postgres_url import PostgresUrl
 
 DEFAULT_PORT: Final = "5432"
-IN_URL: Final = "the URL"
-IN_SERVICE: Final = "the service file"
 
 
 class Host(NamedTuple):
@@ -49,14 +47,12 @@ class Destination:
 
     Attributes:
         options: The options of libpq and the settings of the server that are not empty.
-        password_source: `IN_URL`, `IN_SERVICE` or "PGPASSWORD"; empty if none has a password.
     """
 
     hosts: tuple[Host, ...]
     database: str
     user: str = field(repr=False)
     options: Mapping[str, str] = field(repr=False)
-    password_source: str
 
     @property
     def name(self) -> str:
@@ -85,7 +81,7 @@ def completed(where: str, in_url: Mapping[str, str], in_service: Mapping[str, st
     values = {name: os.environ[variable] for name, variable in sources.items()}
     if os.environ.get("PGREQUIRESSL", "").startswith("1"):
         values.setdefault("sslmode", "require")
-    for source, given in ((IN_SERVICE, in_service), (IN_URL, in_url)):
+    for source, given in (("the service file", in_service), ("the URL", in_url)):
         values.update(given)
         sources.update(dict.fromkeys(given, source))
     for name, source in sources.items():
@@ -99,7 +95,6 @@ def completed(where: str, in_url: Mapping[str, str], in_service: Mapping[str, st
         database=options.get("dbname", user),
         user=user,
         options=options,
-        password_source=sources["password"] if "password" in options else "",
     )
 
 
