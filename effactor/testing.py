@@ -10,7 +10,6 @@
 names need neither Hypothesis nor pytest.
 """
 
-from importlib.util import find_spec
 from typing import TYPE_CHECKING
 
 from effactor._internal.arguments import import_optional
@@ -37,14 +36,9 @@ _LAZY_NAMES = {
 _NEED_HYPOTHESIS = {"World", "check_laws", "worlds"}
 
 if not TYPE_CHECKING:
-    _load, _list_names = public_names(__name__, _LAZY_NAMES)
+    _load, __dir__ = public_names(__name__, _LAZY_NAMES)
 
     def __getattr__(name: str) -> object:
         if name in _NEED_HYPOTHESIS:
             import_optional(f"{__name__}.{name}", "hypothesis", "Hypothesis", "testing")
         return _load(name)
-
-    def __dir__() -> list[str]:
-        # `help` reads each listed name, and would fail at a name that cannot be loaded.
-        missing = () if find_spec("hypothesis") else _NEED_HYPOTHESIS
-        return [name for name in _list_names() if name not in missing]

@@ -23,7 +23,7 @@ def public_names(
     `dir` lists a lazy name only once it is loaded, because some tools read each name that `dir`
     lists in each imported module, and would thereby import all of effactor. freezegun does that in
     `_get_module_attributes`: https://github.com/spulec/freezegun/blob/1.5.5/freezegun/api.py
-    It lists all names if a person will read them.
+    `__all__` has all names.
 
     Args:
         homes: Maps each lazily loaded name to the module that defines it.
@@ -50,21 +50,9 @@ def public_names(
 
     def names() -> list[str]:
         public = {*sys.modules[module].__all__, *submodule_names}
-        if _is_listing_for_a_person():
-            return sorted(public)
         return sorted(public & vars(sys.modules[module]).keys())
 
     return load, names
-
-
-def _is_listing_for_a_person() -> bool:
-    """Return whether `dir` serves a prompt, the command pydoc, or Python's "Did you mean"."""
-    is_interactive = hasattr(sys, "ps1")
-    is_pydoc = any("pydoc" in program for program in sys.argv[:1])
-    # Python sets this before it prints an uncaught exception:
-    # https://docs.python.org/3/library/sys.html#sys.last_value
-    uncaught = getattr(sys, "last_value", None)
-    return is_interactive or is_pydoc or isinstance(uncaught, AttributeError | ImportError)
 
 
 def lazy_module(name: str) -> object:

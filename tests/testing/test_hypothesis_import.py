@@ -25,7 +25,6 @@ def test_the_other_names_and_help_need_neither_hypothesis_nor_pytest() -> None:
     code = """
 import pydoc, sys
 sys.modules |= dict.fromkeys(["hypothesis", "pytest", "_pytest"])
-sys.ps1 = ">>> "  # as at a prompt
 from effactor.testing import cancel_anywhere, crash_sweep, explore_races
 print(pydoc.plain(pydoc.render_doc("effactor.testing")))
 """
