@@ -13,40 +13,29 @@ Rejected: always writing ASCII, which would make names in other scripts unreadab
 from __future__ import annotations
 
 import sys
-from collections.abc import Callable
 from typing import Final, TextIO
 
-_TREE_IN_ASCII: Final = {"│": "|", "├": "+", "└": "`", "─": "-"}
+_TREE: Final = "│├└─"
+_TREE_IN_ASCII: Final = str.maketrans(_TREE, "|+`-")
 
 
-def text_escape(character: str) -> str:
-    """Write a line of a tree in ASCII, and any other character as in a Python string."""
-    return _TREE_IN_ASCII.get(character) or character.encode("unicode_escape").decode()
-
-
-def html_escape(character: str) -> str:
-    return f"&#{ord(character)};"
-
-
-def mermaid_escape(character: str) -> str:
-    return f"#{ord(character)};"
-
-
-def encodable(
-    text: str, escape: Callable[[str], str] = text_escape, *, stream: TextIO | None = None
-) -> str:
+def encodable(text: str, stream: TextIO | None = None) -> str:
     """Escape the characters of *text* that *stream* cannot encode. None means `sys.stdout`."""
+    if _recoded(_TREE, "ignore", stream) != _TREE:
+        text = text.translate(_TREE_IN_ASCII)
+    return _recoded(text, "backslashreplace", stream)
+
+
+def encodable_html(page: str) -> str:
+    return _recoded(page, "xmlcharrefreplace")
+
+
+def encodable_mermaid(diagram: str) -> str:
+    """Mermaid writes `#233;` for HTML's `&#233;`. The diagram's own ampersands stay."""
+    return "&".join(encodable_html(part).replace("&", "") for part in diagram.split("&"))
+
+
+def _recoded(text: str, errors: str, stream: TextIO | None = None) -> str:
     # `StringIO` has no encoding, and `sys.stdout` may be None or any object that can `write`.
     encoding = getattr(sys.stdout if stream is None else stream, "encoding", None)
-    if not isinstance(encoding, str) or _can_encode(text, encoding):
-        return text
-    escapes = {ord(each): escape(each) for each in set(text) if not _can_encode(each, encoding)}
-    return text.translate(escapes)
-
-
-def _can_encode(text: str, encoding: str) -> bool:
-    try:
-        text.encode(encoding)
-    except UnicodeEncodeError:
-        return False
-    return True
+    return text.encode(encoding, errors).decode(encoding) if isinstance(encoding, str) else text

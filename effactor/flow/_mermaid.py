@@ -5,7 +5,7 @@ from __future__ import annotations
 from itertools import count, pairwise
 from typing import Any, Final, NamedTuple
 
-from effactor._internal.output_encoding import encodable, mermaid_escape
+from effactor._internal.output_encoding import encodable_mermaid
 from effactor.flow._flow import Flow, require_flow
 from effactor.flow._shapes import (
     BoxShape,
@@ -44,7 +44,7 @@ def to_mermaid(flow: Flow[Any, Any]) -> str:
     writer = _ChartWriter()
     writer.write_row(row)
     source = "\n".join(["flowchart LR", *writer.lines, *writer.arrows])
-    return encodable(source, mermaid_escape)
+    return encodable_mermaid(source)
 
 
 class _ShapeEnds(NamedTuple):

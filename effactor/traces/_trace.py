@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from typing import Any, override
 
 import effactor.traces._formats as formats
-from effactor._internal.output_encoding import encodable, html_escape, mermaid_escape
+from effactor._internal.output_encoding import encodable, encodable_html, encodable_mermaid
 from effactor.programs._exits import Exit, Succeeded
 from effactor.traces._record import TraceRecord, with_replicas_in_paths
 from effactor.traces._sequence import trace_html
@@ -76,7 +76,7 @@ class Trace:
             complete.
         """
         diagram = formats.to_mermaid(self._shown_records(), shape=self._shape)
-        return encodable(diagram, mermaid_escape)
+        return encodable_mermaid(diagram)
 
     def to_json(self) -> str:
         """Write the trace as JSON.
@@ -97,7 +97,7 @@ class Trace:
             An element for any page. It needs no script and no network. Long values are
             shortened, and at most 200 records are drawn.
         """
-        return encodable(trace_html(self._shown_records(), self._shape), html_escape)
+        return encodable_html(trace_html(self._shown_records(), self._shape))
 
     def _repr_mimebundle_(self, **_options: object) -> dict[str, str]:
         """Show the diagram in a notebook."""

@@ -20,6 +20,7 @@ from unittest.mock import Mock
 import pytest
 
 from effactor import Actor, ActorRef, ActorSystem, free_ask, free_now, free_spawn, program
+from effactor._internal.output_encoding import encodable_mermaid
 from effactor._internal.unix_time import utc_datetime
 from effactor.agents import AgentActor
 from effactor.errors import EscapedEffect
@@ -93,6 +94,11 @@ def test_the_pictures_of_a_trace_can_be_printed(encoding: str) -> None:
     trace = tea_order()
     assert "#33590;" in printed(trace.to_mermaid, encoding)
     assert unescape(printed(trace.to_html, encoding)) == unescape(printed(trace.to_html, "utf-8"))
+
+
+def test_a_diagram_keeps_its_own_ampersands() -> None:
+    diagram = partial(encodable_mermaid, "a & b: &#35;茶&")
+    assert printed(diagram, "ascii") == "a & b: &#35;#33590;&\n"
 
 
 @pytest.mark.parametrize("encoding", CODE_PAGES)
