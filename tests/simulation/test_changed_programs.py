@@ -12,7 +12,6 @@ from effactor import Actor, ActorRef, Do, free_ask, free_log, free_tell, program
 from effactor.errors import BadToken, NonDeterminism, Violation
 from effactor.faults import Faults
 from effactor.interpreters import explore, replay
-from effactor_interpreters.simulation.choices.token import decode
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -240,10 +239,3 @@ def test_a_renamed_scenario_needs_guided_replay() -> None:
     with pytest.raises(BadToken, match=r'if the scenario was renamed, replay with mode="guided"'):
         replay(renamed, token)
     assert isinstance(replay(renamed, token, mode="guided").error, Violation)
-
-
-def test_older_formats_are_refused_with_the_reason() -> None:
-    with pytest.raises(
-        BadToken, match=r"'ef2:' belongs to an older version of effactor.*explore again"
-    ):
-        decode("ef2:AAzrhxEBAQIBvrT7wB-EAJ9B", "lost_update")

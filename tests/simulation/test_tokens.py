@@ -87,11 +87,6 @@ def test_a_stored_token_is_read() -> None:
     assert decode(stored, "shop") == Recording("shop", 7, Conditions("network", order="asyncio"))
 
 
-def test_a_token_from_before_turns_were_events_is_refused() -> None:
-    with pytest.raises(BadToken, match="'ef5:' belongs to an older version of effactor"):
-        decode("ef5:CWQBMUyiAAAHAABE6g", "shop")
-
-
 @pytest.mark.campaign
 def test_a_token_grows_with_its_deviations_and_not_with_the_run() -> None:
     lengths: list[int] = []

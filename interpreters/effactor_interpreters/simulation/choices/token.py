@@ -36,7 +36,6 @@ from effactor_interpreters.simulation.events.in_flight import DELIVERIES
 
 _FORMAT: Final = 6
 PREFIX: Final = f"ef{_FORMAT}:"
-_OLD: Final = tuple(f"ef{number}:" for number in range(1, _FORMAT))
 _JITTER_SCALE: Final = 1000
 """Tokens store the jitter as an integer, in thousandths."""
 _PLACES: Final[tuple[FaultPlace, ...]] = get_args(FaultPlace)
@@ -136,12 +135,6 @@ def decode(token: str, scenario: str | None, *, is_command_line: bool = False) -
         is_command_line: Whether errors name options of `effactor replay` instead of arguments.
     """
     is_text = isinstance(token, str)  # pyright: ignore[reportUnnecessaryIsInstance]
-    if is_text and token.startswith(_OLD):
-        reason = (
-            f"its format {token[:4]!r} belongs to an older version of effactor, and this version "
-            f"reads {PREFIX!r}; call explore again to get a new token"
-        )
-        raise BadToken(token, reason)
     if is_text and is_of_later_release(token):
         reason = f"a later version of effactor has written it, and this version reads {PREFIX!r}"
         raise BadToken(token, f"{reason}; upgrade effactor")
