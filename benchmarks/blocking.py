@@ -25,7 +25,7 @@ ASK_BASELINE: Final = 1.4
 ACTORS: Final = 3_000
 MAX_BYTES: Final = 30_000
 
-BASELINES: Final = {"a tell": 13, "an ask": 1.3, "8 threads that ask": 1.6, "a chain of two": 4.5}
+BASELINES: Final = {"a tell": 8.3, "an ask": 1.6, "8 threads that ask": 1.7, "a chain of two": 3.7}
 """How many times as long as with pykka."""
 
 
@@ -86,8 +86,10 @@ def _cases(effort: Effort, side: Side) -> dict[str, Case]:
         with ThreadPoolExecutor(8) as threads:
             list(threads.map(partial(_repeat, side.ask), [asks] * 8))
 
+    async def handled() -> int:
+        return int(await asyncio.to_thread(side.ask, Handled()))
+
     def case(operations: int, work: Callable[[], None]) -> Case:
-        handled = partial(asyncio.to_thread, side.ask, Handled())
         return Case(side.name, operations, partial(asyncio.to_thread, work), handled)
 
     return {

@@ -32,7 +32,7 @@ TOPIC = "others"
 
 ASK_BASELINES: Final = {"pykka": 24, "xoscar": 2.0}
 MEMORY_BASELINES: Final = {"pykka": 45, "xoscar": 3.5}
-BLOCKING_BASELINES: Final = {"ask_threadsafe": 1.3, "block_on": 1.8}
+BLOCKING_BASELINES: Final = {"ask_threadsafe": 1.6, "block_on": 1.9}
 
 NAMES: Final = ("pykka", "xoscar")
 

@@ -92,7 +92,8 @@ def handler_in_run(cell: Cell, item: object) -> Callable[..., Any] | None:
         return None
     if item.limit is not None and item.limit <= cell.system.time():
         return None  # the timer of this ask is due
-    kind = type(item.message)
+    message: object = item.message
+    kind = type(message)
     behavior = cell.behavior
     return behavior.every.get(kind) if kind in behavior.plain else None
 
