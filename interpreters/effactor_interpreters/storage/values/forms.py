@@ -257,7 +257,6 @@ FORMS: Final[dict[type[Any], Form]] = {
 _MSGSPEC_UNSET: Final = _constant("UNSET", lambda: sys.modules["msgspec"].UNSET)
 
 FORMS_BY_KEY: Final = {f"${form.tag}": form for form in (*FORMS.values(), _MSGSPEC_UNSET)}
-READERS_BY_KEY: Final = {key: form.read for key, form in FORMS_BY_KEY.items()}
 
 
 def form_of(cls: type[Any]) -> Form | None:

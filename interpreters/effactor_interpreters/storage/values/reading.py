@@ -16,7 +16,7 @@ from effactor_interpreters.storage.values.exceptions import (
     read_unnamed_exception,
 )
 from effactor_interpreters.storage.values.former_fields import Converted, without_former_fields
-from effactor_interpreters.storage.values.forms import READERS_BY_KEY
+from effactor_interpreters.storage.values.forms import FORMS_BY_KEY
 from effactor_interpreters.storage.values.layouts import layout_of
 from effactor_interpreters.storage.values.objects import member_of, object_reader
 from effactor_interpreters.storage.values.refusal import (
@@ -59,8 +59,7 @@ class ValueReader:
     def __init__(self, vocabulary: Vocabulary, references: References = References.ALL) -> None:
         self.vocabulary = vocabulary
         self._references = references
-        # The function that decodes each tag. It gains an entry for each class that we have found.
-        self._readers: dict[str, Read] = dict(READERS_BY_KEY)
+        self._readers: dict[str, Read] = {}  # for each class that we have found, by its tag
 
     @cached_property
     def for_user_code(self) -> ValueReader:
@@ -144,6 +143,9 @@ class ValueReader:
             raise RefusedPart(reason) from None
 
     def _read_tagged(self, key: str, content: object) -> object:
+        form = FORMS_BY_KEY.get(key)
+        if form is not None:
+            return form.read(content, self)
         if key == "$hidden":
             return self._read_hidden(content)
         if key == "$shared":

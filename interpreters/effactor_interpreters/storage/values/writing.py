@@ -131,7 +131,7 @@ class ValueWriter:
             raise RefusedPart(f"it contains itself, or has over {MAX_DEPTH} levels; flatten it")
         enclosing.add(identity)
         try:
-            write = _WRITERS_OF_BUILTINS.get(cls, ValueWriter._write_instance)  # pyright: ignore[reportUnknownArgumentType]
+            write = _WRITERS_OF_BUILTINS.get(cls, ValueWriter._write_instance)
             return write(self, value)
         except Exception as error:
             raise refusal_of(error).about(value) from None
