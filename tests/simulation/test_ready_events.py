@@ -13,12 +13,15 @@ from simulation.generated import generated
 from simulation.runtime import campaign
 
 from effactor import Actor, actormethod, free_ask, free_tell, gather, program
-from effactor.errors import Deadlock
 from effactor.faults import Faults
 from effactor.interpreters import explore
+from effactor_interpreters.simulation.choices.conditions import Conditions
 from effactor_interpreters.simulation.choices.ranking import RankedOptions
 from effactor_interpreters.simulation.events.events import Return
 from effactor_interpreters.simulation.events.in_flight import EventsInFlight
+from effactor_interpreters.simulation.exploration.search_loop import search
+from effactor_interpreters.simulation.exploration.trials import Trials
+from effactor_interpreters.simulation.scenario.arguments import as_test
 from effactor_interpreters.simulation.stepping.simulated_world import running_world
 
 FAULTS = Faults(3, restart=True, pause=True, drop=True, duplicate=True, reorder=True, lasting=1)
@@ -54,9 +57,11 @@ def agreements(monkeypatch):
 @pytest.mark.search
 def test_no_notice_is_missing_in_generated_scenarios(agreements):
     for seed in range(SEED, SEED + scaled(18)):
-        verdict = explore(generated(seed, set(), clients=8), 4, seed, **CONDITIONS[seed % 3])
-        # A stashed message may wait for ever.
-        assert verdict.ok or isinstance(verdict.failure.error, Deadlock), str(verdict)
+        test = as_test("explore", generated(seed, set(), clients=8))
+        conditions = Conditions(**CONDITIONS[seed % 3]).checked("explore")
+        trials = Trials(test, seed, 10_000, conditions, 0)
+        # Not `explore`, which would analyze the runs in which a stashed message waits for ever.
+        search(trials.plan("portfolio"), trials, 4)
     assert set(agreements) == {True}
 
 
