@@ -25,6 +25,7 @@ MODULES: Final = {
     "streams": "streams",
     "topics": "topics",
     "simulator": "simulator",
+    "search-processes": "search_processes",
     "heartbeats": "heartbeats.figures",
     "clusters": "clusters.figures",
     "long-runs": "long_runs",

@@ -9,12 +9,12 @@ import sqlite3
 import subprocess
 import sys
 import threading
-import time
 import warnings
 from contextlib import closing
 from enum import StrEnum
 
 import pytest
+from waiting import block_until
 
 from effactor import Actor, actormethod, free_ask, free_call, gather, pure
 from effactor.errors import NonDeterminism
@@ -69,13 +69,6 @@ def has_ended(pid):
     command = ["ps", "-o", "stat=", "-p", str(pid)]
     state = subprocess.run(command, capture_output=True, text=True, check=False).stdout.strip()
     return not state or state.startswith("Z")
-
-
-def wait_until(condition):
-    deadline = time.monotonic() + 120
-    while not condition():
-        assert time.monotonic() < deadline
-        time.sleep(0.02)
 
 
 @pytest.fixture(autouse=True)
@@ -231,7 +224,9 @@ def test_a_process_with_threads_can_explore_threads_whatever_the_start_method(mo
     thread = threading.Thread(target=done.wait)
     thread.start()
     try:
-        assert "2 processes" in str(explore(scenario, 20, strategy="random", processes=2))
+        with warnings.catch_warnings(record=True, action="always") as caught:
+            assert "2 processes" in str(explore(scenario, 20, strategy="random", processes=2))
+        assert not caught
     finally:
         done.set()
         thread.join()
@@ -253,7 +248,7 @@ def test_a_lost_helper_gives_no_verdict(number, at_run, earlier_children):
         if runs == at_run:
             helper = max(children() - earlier_children)
             os.kill(helper, number)
-            wait_until(lambda: has_ended(helper))
+            block_until(lambda: has_ended(helper))
 
     handler = signal.signal(signal.SIGINT, signal.default_int_handler)  # a shell may ignore it
     try:
@@ -308,14 +303,14 @@ def test_helpers_that_hang_end_with_their_parent(number, tmp_path):
     command = [sys.executable, "-c", HANGING, str(tmp_path)]
     with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as parent:
         try:
-            wait_until(lambda: len(list(tmp_path.iterdir())) == 2)
+            block_until(lambda: len(list(tmp_path.iterdir())) == 2)
             parent.send_signal(number)
             printed, _ = parent.communicate(timeout=120)
         finally:
             parent.kill()
     assert parent.returncode == -number
     assert not printed
-    wait_until(lambda: all(has_ended(each.name) for each in tmp_path.iterdir()))
+    block_until(lambda: all(has_ended(each.name) for each in tmp_path.iterdir()))
 
 
 @pytest.mark.parametrize("processes", [0, -1, True, "2", 2.0, None, 257])

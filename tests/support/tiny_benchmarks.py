@@ -29,7 +29,7 @@ COMMANDS: Final = {
         "benchmarks.neighbors --tiny --only spawn",
     ],
     "simulation": [
-        *_topics("simulator long-runs heartbeats clusters"),
+        *_topics("simulator search-processes long-runs heartbeats clusters"),
         "benchmarks.actorbugs --only lost_update --seeds 1",
         "benchmarks.heartbeats late_report --seeds 0 --limit 2",
         "benchmarks.clusters split_brain --seeds 0 --limit 2",
