@@ -266,8 +266,7 @@ class ActorNotFound(EffactorError, LookupError):
             the last 1,000 stopped actors.
     """
 
-    # A default for errors that are loaded from old journals, which did not store this attribute.
-    has_stopped: bool = False
+    has_stopped: bool
 
     def __init__(
         self, path: str, nearest: tuple[str, ...] = (), *, has_stopped: bool = False

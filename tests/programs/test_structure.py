@@ -168,15 +168,8 @@ def test_every_node_is_a_value(value: Program[Any]) -> None:
 @pytest.mark.parametrize(
     "value", [free_ask(ref, "m"), ref.free_tell("m"), ref.free_stop(), ref.free_join()], ids=repr
 )
-def test_an_operation_that_has_moved_keeps_its_stored_name_and_its_old_pickles(
-    value: Program[Any, Any],
-) -> None:
+def test_an_operation_is_stored_under_its_public_module(value: Program[Any, Any]) -> None:
     assert module_of(type(value)) == "effactor.actors"
-    # Protocol 0 has no lengths, so a name can be replaced in it.
-    present = pickle.dumps(value, protocol=0)
-    old = present.replace(type(value).__module__.encode(), b"effactor.actors._ref")
-    assert old != present
-    assert pickle.loads(old) == value
 
 
 def test_a_repr_reads_as_an_expression() -> None:
