@@ -13,6 +13,7 @@ from typing import Any, ClassVar, Final, Generic, TypeIs, TypeVar, cast, final, 
 
 from effactor._internal.arguments import Duration, bad_argument, check_type, seconds
 from effactor._internal.quoting import quoted
+from effactor._steps.scopes import current_scope, new_attempt
 from effactor.actors._actor import Actor
 from effactor.actors._handler import handler
 from effactor.actors._task import Assignment, Out, Task, TaskResult
@@ -27,7 +28,6 @@ from effactor.agents._events import (
 from effactor.programs._call import free_call
 from effactor.programs._errors import Failed, is_permanent
 from effactor.programs._program import Program
-from effactor.programs._step_keys import current_scope, new_attempt
 from effactor.programs._structure import is_program
 from effactor.programs._type_hints import arguments_of
 from effactor.schedules._kinds import checked_schedule

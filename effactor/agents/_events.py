@@ -17,8 +17,8 @@ from itertools import count
 from typing import Any, Final, TypeAlias, final
 
 from effactor._internal.shown_errors import get_logger
+from effactor._steps.scopes import current_scope
 from effactor.actors._task_events import StreamEvent, TaskEvent, TaskEventType
-from effactor.programs._step_keys import current_scope
 from effactor.topics._errors import Unencodable
 from effactor_interpreters.runtime.interface.handler_support import MessageInHandler, Outlet
 

@@ -10,13 +10,14 @@ from typing import TYPE_CHECKING, Any, TypeAlias, TypeVar, override
 
 from effactor._internal.arguments import check_data, check_type, import_optional
 from effactor._internal.lazy import lazy_module
+from effactor._steps.begun_calls import BegunCalls
+from effactor._steps.scopes import current_scope
+from effactor._steps.work import UnstoredWork, unstored_work
 from effactor.actors._handler import handler
 from effactor.actors._task import Task, TaskResult
 from effactor.agents._agent import AgentActor
 from effactor.agents._events import CURRENT_SPAN, add_to_progress_log
 from effactor.agents._models import is_rejection
-from effactor.programs._begun_calls import BegunCalls
-from effactor.programs._step_keys import UnstoredWork, current_scope, unstored_work
 
 if TYPE_CHECKING:
     import pydantic_ai

@@ -36,12 +36,14 @@ from typing import TYPE_CHECKING, Any, Final, cast, final, override
 
 from pydantic_ai import durable_exec
 
+from effactor._steps.checkpoints import CheckpointId
+from effactor._steps.scopes import current_scope
 from effactor.agents._finish_reasons import CUT_OFF
 from effactor.agents._pydantic_cut_off import finish_reason_of, require_not_broken_off
 from effactor.agents._pydantic_usage import SHARES_AS_JSON, book_of
 from effactor.programs._checkpoints import checkpoint
+from effactor.programs._current_step import step_attempt
 from effactor.programs._exits import Succeeded
-from effactor.programs._step_keys import CheckpointId, current_scope, step_attempt
 
 if TYPE_CHECKING:
     from pydantic_ai import AbstractToolset, AgentRunResult, RunContext
@@ -49,9 +51,9 @@ if TYPE_CHECKING:
     from pydantic_ai.capabilities import WrapRunHandler
     from pydantic_ai.models import Model, ModelRequestContext
 
+    from effactor._steps.begun_calls import BegunCalls
+    from effactor._steps.scopes import KeyScope
     from effactor.agents._pydantic_usage import UsageBook
-    from effactor.programs._begun_calls import BegunCalls
-    from effactor.programs._step_keys import KeyScope
 
 # A tool may run other agents. We store their token usage in the tool's result, under this key.
 _USAGE: Final = "effactor_usage"

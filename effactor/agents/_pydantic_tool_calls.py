@@ -21,8 +21,8 @@ from typing import TYPE_CHECKING, Any, Final, final, override
 from pydantic_ai import ApprovalRequired, CallDeferred, ModelResponse
 from pydantic_ai.capabilities import AbstractCapability, CapabilityOrdering
 
+from effactor._steps.scopes import current_scope
 from effactor.programs._checkpoints import checkpoint
-from effactor.programs._step_keys import current_scope
 
 if TYPE_CHECKING:
     from pydantic_ai import RunContext, ToolCallPart
@@ -30,8 +30,8 @@ if TYPE_CHECKING:
     from pydantic_ai.output import OutputContext
     from pydantic_ai.tools import ToolDefinition
 
-    from effactor.programs._begun_calls import BegunCalls
-    from effactor.programs._step_keys import KeyScope
+    from effactor._steps.begun_calls import BegunCalls
+    from effactor._steps.scopes import KeyScope
 
 # The entry in a response's metadata that maps the ids of deferred tool calls to their idempotency
 # keys.

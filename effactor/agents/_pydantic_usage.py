@@ -33,7 +33,7 @@ from pydantic_ai.usage import RunUsage
 if TYPE_CHECKING:
     from collections.abc import Generator
 
-    from effactor.programs._step_keys import KeyScope
+    from effactor._steps.scopes import KeyScope
 
 Shares: TypeAlias = dict[str, RunUsage]
 """Maps the name of an agent run or tool call to the usage that it caused."""

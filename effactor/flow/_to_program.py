@@ -27,6 +27,7 @@ from typing import Any, Final, NamedTuple, TypeAlias, TypeGuard
 import effactor.flow._flow as nodes
 import effactor.programs._parallel as parallel
 from effactor._internal.quoting import outlined
+from effactor._steps.scopes import PROGRAM_BODY, current_scope
 from effactor.actors._ask_tell_stop import AskEphemeral
 from effactor.actors._task import Task, require_task_result
 from effactor.actors._undeclared import is_undeclared_failure, mark_undeclared, unwrapped
@@ -56,7 +57,6 @@ from effactor.programs._program import (
     fail,
 )
 from effactor.programs._resources import bracket
-from effactor.programs._step_keys import PROGRAM_BODY, current_scope
 from effactor.programs._structure import (
     FunctionValue,
     fields,

@@ -32,10 +32,7 @@ operations on actors in `effactor.actors`.
 # * `_runs`: `free_run_child`, `free_start` and `free_progress`; which ids a run may have
 # * `_again`, `_patched`: continue-as-new; `free_patched`, the choice between old and new code
 # * `_checkpoints`: `checkpoint`; rejects concurrent calls that it cannot distinguish
-# * `_begun_calls`: makes a durable run stuck if a repeated step passes by a call that it has made
-# * `_expected_calls`: the stored calls that a repeated step has yet to reach
-# * `_step_keys`: `step_key`, `step_attempt`, `step_cancelled`; how a repeated step recognizes its
-#   checkpoints, and when a checkpoint's exception is stored
+# * `_current_step`: `step_key`, `step_attempt`, `step_cancelled` and `step_progress`
 # * `_buggify`: rare but valid behavior in simulations
 # * `_conversions`, `_returns_interfaces`: support for the containers and interfaces of the
 #   `returns` library
@@ -47,6 +44,7 @@ from effactor.programs._catch import catch
 from effactor.programs._checkpoints import checkpoint
 from effactor.programs._conversions import from_io_result, from_maybe
 from effactor.programs._cron import free_cron
+from effactor.programs._current_step import step_attempt, step_cancelled, step_key, step_progress
 from effactor.programs._do import Do, program
 from effactor.programs._effects import Effect, Handling, handle, on, perform
 from effactor.programs._exits import Died, Exit, FailedWith, Interrupted, Succeeded
@@ -60,7 +58,6 @@ from effactor.programs._retries import every
 from effactor.programs._runs import free_progress, free_run_child, free_start
 from effactor.programs._services import Needs, provide, service
 from effactor.programs._signals import Signal, free_wait_for_signal
-from effactor.programs._step_keys import step_attempt, step_cancelled, step_key, step_progress
 from effactor.programs._time_random_log import (
     Log,
     Now,

@@ -14,7 +14,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from effactor.programs._step_keys import current_call
+from effactor._steps.running_calls import current_call
 
 if TYPE_CHECKING:
     from types import FrameType

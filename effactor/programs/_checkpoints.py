@@ -1,6 +1,7 @@
 """`checkpoint`: a call inside a step whose outcome is stored, so that a repeated step skips it.
 
-`_step_keys.py` explains how a checkpoint is identified, and when an exception is stored.
+`_steps/scopes.py` explains how a checkpoint is identified, and `_steps/work.py` when an exception
+is stored.
 `performing/unreached_calls.py` of the durable interpreter explains when a repeated step is stopped
 because its checkpoints differ.
 """
@@ -14,12 +15,14 @@ from typing import TYPE_CHECKING, Any, NamedTuple, ParamSpec, overload
 from effactor._internal.arguments import check_callable, check_type
 from effactor._internal.quoting import quoted
 from effactor._internal.typevars import A
+from effactor._steps.checkpoints import CheckpointId
+from effactor._steps.scopes import PROGRAM_BODY, current_scope
 from effactor.programs._exits import Died, Succeeded
-from effactor.programs._step_keys import PROGRAM_BODY, CheckpointId, current_scope
 from effactor.programs._structure import is_program
 
 if TYPE_CHECKING:
-    from effactor.programs._step_keys import CheckpointRecords, KeyScope, RepetitionCheck
+    from effactor._steps.checkpoints import CheckpointRecords, RepetitionCheck
+    from effactor._steps.scopes import KeyScope
 
 P = ParamSpec("P")
 

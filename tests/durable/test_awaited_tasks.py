@@ -12,8 +12,10 @@ import pytest
 from waiting import TIMEOUT
 
 from effactor import Actor, ActorSystem, Do, free_call, free_sleep, program
+from effactor._steps.executions import ScopeExecution
+from effactor._steps.scopes import KeyScope
+from effactor._steps.work import KeyedWork
 from effactor.durable import Durable
-from effactor.programs._step_keys import KeyedWork, KeyScope, ScopeExecution
 from effactor_interpreters.durable.performing.awaited_tasks import (
     has_concurrent_tasks,
     waits_only_for,

@@ -35,11 +35,11 @@ from effactor import (
     run_free,
     virtual,
 )
+from effactor._steps.scopes import new_attempt
 from effactor.durable import Durable, DurableClient, ProgressEntry
 from effactor.errors import Failed, RunCancelled, RunStuck, RunSuspended, StoreFailed, Unencodable
 from effactor.interpreters import Simulation, simulate
 from effactor.programs import Again, Call, checkpoint, free_progress, step_attempt, step_progress
-from effactor.programs._step_keys import new_attempt
 from effactor.sqlalchemy import transaction
 from effactor_interpreters.durable.sql import statuses
 from effactor_interpreters.durable.sql.progress_buffer import ProgressBuffer

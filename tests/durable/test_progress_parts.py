@@ -13,9 +13,9 @@ import pytest
 from lives import simulated
 from releases.direct_tables import DirectTables, direct_tables
 
+from effactor._steps.progress import ProgressAttempt
 from effactor.durable import ProgressEntry
 from effactor.errors import RunStuck, RunSuspended, StoreFailed
-from effactor.programs._step_keys import ProgressAttempt
 from effactor_interpreters.durable.sql import progress_buffer, progress_log, progress_readers
 from effactor_interpreters.durable.sql.inbox import UnknownRun
 from effactor_interpreters.durable.sql.progress_buffer import ProgressBuffer

@@ -23,11 +23,11 @@ from effactor import (
     free_sleep,
     gather,
 )
+from effactor._steps.keys import LazyKey
 from effactor.actors import Middleware, MiddlewareContext, Next, stash
 from effactor.events import Sent
 from effactor.interpreters import Simulation, simulate
 from effactor.programs import checkpoint, step_key
-from effactor.programs._step_keys import LazyKey
 from effactor_interpreters.live import world as live_world
 
 if TYPE_CHECKING:

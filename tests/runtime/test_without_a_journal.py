@@ -36,10 +36,11 @@ from effactor import (
     pure,
     run_free,
 )
+from effactor._steps.scopes import PROGRAM_BODY, KeyScope, current_scope
+from effactor._steps.work import KeyedWork
 from effactor.errors import ActorStopped, Deadlock, Livelock, MissingAnswer
 from effactor.interpreters import Simulation, dry_run, explore, simulate, step
 from effactor.programs import Again, Patched, Signal, acquire_release, free_patched, never, step_key
-from effactor.programs._step_keys import PROGRAM_BODY, KeyedWork, KeyScope, current_scope
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -5,10 +5,10 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final
 
 from effactor._internal.quoting import class_of
+from effactor._steps.scopes import current_scope
 from effactor.actors._ask_tell_stop import Ask, AskEphemeral
 from effactor.programs._call import Call
 from effactor.programs._names import name_of_function
-from effactor.programs._step_keys import current_scope
 from effactor.topics._operations import Publish
 from effactor_interpreters.fibers.context_propagation import CarryingFiber
 from effactor_interpreters.fibers.outcomes import DEFECT, FAILURE, SUSPENDED, OperationFailed

@@ -38,8 +38,8 @@ if TYPE_CHECKING:
     import asyncio
     from collections.abc import Callable, Mapping
 
+    from effactor._steps.scopes import KeyScope
     from effactor.actors._ref import ActorRef
-    from effactor.programs._step_keys import KeyScope
     from effactor_interpreters.runtime.state.envelope import MessageEnvelope
     from effactor_interpreters.runtime.state.hosts import Buffer, Pipe
     from effactor_interpreters.runtime.state.system import System

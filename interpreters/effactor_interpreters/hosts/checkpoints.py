@@ -18,14 +18,17 @@ from functools import cached_property, partial
 from typing import TYPE_CHECKING, Any, NamedTuple, NoReturn, final, override
 
 from effactor._internal.quoting import quoted
-from effactor.programs._step_keys import KeyedWork, KeyScope, SubtaskId, current_scope
+from effactor._steps.scopes import KeyScope, current_scope
+from effactor._steps.subtasks import SubtaskId
+from effactor._steps.work import KeyedWork
 from effactor_interpreters.runtime.handling.message_keys import digest_for, receiver_in_keys
 from effactor_interpreters.runtime.persistence.encoding import Encoding, encoding_of
 from effactor_interpreters.storage.values import Values
 
 if TYPE_CHECKING:
+    from effactor._steps.checkpoints import CheckpointId
+    from effactor._steps.progress import ProgressAttempt
     from effactor.programs._exits import Exit
-    from effactor.programs._step_keys import CheckpointId, ProgressAttempt
     from effactor_interpreters.hosts.calls import Answer, CallLink
     from effactor_interpreters.runtime.state.envelope import MessageEnvelope
     from effactor_interpreters.runtime.state.hosts import LinkPacket

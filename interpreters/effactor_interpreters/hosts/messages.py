@@ -11,10 +11,10 @@ from collections import deque
 from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple, cast, final, override
 
+from effactor._steps.subtasks import SubtaskId
 from effactor.actors._envelope import CancellationToken, SendOptions
 from effactor.actors._errors import AskLost
 from effactor.actors._ref import ActorRef
-from effactor.programs._step_keys import SubtaskId
 from effactor_interpreters.fibers.spans import Tracer
 from effactor_interpreters.hosts.calls import CallCancellation, CallLink, PendingCall
 from effactor_interpreters.hosts.checkpoints import RefusedCheckpoints

@@ -20,10 +20,10 @@ import asyncio
 from functools import partial
 from typing import TYPE_CHECKING, Any, ClassVar, Final, NamedTuple, cast, final, override
 
+from effactor._steps.scopes import current_scope
 from effactor.actors._actor import Actor
 from effactor.actors._errors import AskCancelled, AskFailed, AskLost, HandlerFailed, Unhandled
 from effactor.actors._supervision import StopMode
-from effactor.programs._step_keys import current_scope
 from effactor_interpreters.hosts.calls import CallResult
 from effactor_interpreters.hosts.checkpoints import ScopeOfProxy
 from effactor_interpreters.hosts.host_lifecycle import ToHost

@@ -8,12 +8,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, NamedTuple, final
 
-from effactor.programs._step_keys import ProgressAttempt
+from effactor._steps.progress import ProgressAttempt
 from effactor_interpreters.runtime.persistence.encoding import encoding_of
 from effactor_interpreters.runtime.turns.current_task import running_loop
 
 if TYPE_CHECKING:
-    from effactor.programs._step_keys import StepProgress
+    from effactor._steps.progress import StepProgress
     from effactor_interpreters.hosts.calls import Answer
     from effactor_interpreters.runtime.state.system import System
 

@@ -16,13 +16,14 @@ import asyncio
 from enum import IntEnum
 from typing import TYPE_CHECKING, Any, Final
 
-from effactor.programs._step_keys import current_scope
+from effactor._steps.scopes import current_scope
 from effactor_interpreters.fibers.source_lines import frames_of
 
 if TYPE_CHECKING:
     from collections.abc import Container, Iterator
 
-    from effactor.programs._step_keys import KeyScope, ScopeExecution
+    from effactor._steps.executions import ScopeExecution
+    from effactor._steps.scopes import KeyScope
 
 _LONGEST_CHAIN: Final = 100  # how many tasks we follow; tasks may await each other in a cycle
 _MODULES_THAT_SYNCHRONIZE: Final = {"asyncio.locks", "asyncio.queues", "asyncio.taskgroups"}

@@ -27,9 +27,10 @@ from typing import TYPE_CHECKING, Any, Final, NoReturn, Protocol, TypeVar, final
 
 from effactor._internal.quoting import quoted
 from effactor._internal.shown_errors import get_logger
-from effactor.programs._begun_calls import some_of
+from effactor._steps.begun_calls import some_of
+from effactor._steps.checkpoints import CheckpointId
+from effactor._steps.progress import ProgressAttempt
 from effactor.programs._exits import Succeeded
-from effactor.programs._step_keys import CheckpointId, ProgressAttempt
 from effactor.topics._errors import Undecodable, Unencodable
 from effactor_interpreters.durable.performing.first_calls import FirstCalls
 from effactor_interpreters.durable.performing.unreached_calls import UnreachedCalls
@@ -48,8 +49,9 @@ from effactor_interpreters.storage.transactions import as_text
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
+    from effactor._steps.checkpoints import RepetitionCheck
+    from effactor._steps.scopes import KeyScope
     from effactor.programs._exits import Exit
-    from effactor.programs._step_keys import KeyScope, RepetitionCheck
     from effactor_interpreters.durable.records.steps import DurableStep, JournalName
     from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.storage.values import Values

@@ -26,9 +26,9 @@ from dataclasses import is_dataclass
 from typing import TYPE_CHECKING, Any, cast, final
 
 from effactor._internal.quoting import quoted
-from effactor.programs._begun_calls import agent_run_of, some_of
+from effactor._steps.begun_calls import some_of
+from effactor._steps.checkpoints import CheckpointId, agent_run_of
 from effactor.programs._exits import Succeeded
-from effactor.programs._step_keys import CheckpointId
 from effactor_interpreters.durable.performing.awaited_tasks import (
     has_concurrent_tasks,
     waits_only_for,
@@ -37,8 +37,9 @@ from effactor_interpreters.durable.performing.awaited_tasks import (
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
+    from effactor._steps.executions import ScopeExecution
+    from effactor._steps.scopes import KeyScope
     from effactor.programs._exits import Exit
-    from effactor.programs._step_keys import KeyScope, ScopeExecution
     from effactor_interpreters.durable.performing.checkpoints import StepCheckpoints
 
 

@@ -49,14 +49,16 @@ import sys
 from typing import TYPE_CHECKING, Any, Final, final
 
 from effactor._internal.quoting import quoted
-from effactor.programs._begun_calls import agent_run_of
+from effactor._steps.checkpoints import agent_run_of
+from effactor._steps.expected_calls import ExpectedCalls, agent_run_as_call, is_agent_run
 from effactor.programs._exits import Succeeded
-from effactor.programs._expected_calls import ExpectedCalls, agent_run_as_call, is_agent_run
 from effactor_interpreters.durable.performing.awaited_tasks import Activity, activity_of
 
 if TYPE_CHECKING:
+    from effactor._steps.checkpoints import CheckpointId
+    from effactor._steps.executions import ScopeExecution
+    from effactor._steps.scopes import KeyScope
     from effactor.programs._exits import Exit
-    from effactor.programs._step_keys import CheckpointId, KeyScope, ScopeExecution
     from effactor_interpreters.durable.performing.checkpoints import StepCheckpoints
 
 _POLL_SECONDS: Final = 0.05

@@ -29,7 +29,7 @@ from effactor_interpreters.fibers.timer_labels import run_timer_label
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
 
-    from effactor.programs._step_keys import ProgressAttempt
+    from effactor._steps.progress import ProgressAttempt
     from effactor_interpreters.runtime.state.world import World
 
 _MOST_WAITING_BYTES: Final = 16 << 20

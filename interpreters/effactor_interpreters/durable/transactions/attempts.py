@@ -31,7 +31,7 @@ from effactor_interpreters.storage.values.writing import is_mapped, orm_object_m
 if TYPE_CHECKING:
     from collections.abc import Generator, Iterable
 
-    from effactor.programs._step_keys import KeyScope
+    from effactor._steps.scopes import KeyScope
     from effactor_interpreters.durable.performing.checkpoints import StepCheckpoints
     from effactor_interpreters.durable.records.steps import JournalName
     from effactor_interpreters.durable.transactions.records import RecordKey, Records

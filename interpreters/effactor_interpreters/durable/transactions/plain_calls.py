@@ -9,7 +9,7 @@ may run it. So we raise in these cases:
 * A Django view builds it, and no function in between mentions a way to run a program, or names a
   helper that does.
 * A function of `free_call` or `free_thread` builds it, and ends without having run any program.
-  That error is raised when the function returns: see `RunningCall.error_of_unrun_step`.
+  That error is raised when the function returns: see `error_of_unrun_step`.
 
 The body of a workflow is left to `DiscardWatcher`, and a run of format 6 is not checked.
 
@@ -26,7 +26,8 @@ from types import FunctionType
 from typing import TYPE_CHECKING, Final
 
 from effactor._internal.module_names import is_effactor_module
-from effactor.programs._step_keys import IN_HANDLER, PROGRAM_BODY, current_call, current_scope
+from effactor._steps.running_calls import IN_HANDLER, current_call
+from effactor._steps.scopes import PROGRAM_BODY, current_scope
 from effactor_interpreters.durable.performing.checkpoints import StepCheckpoints
 from effactor_interpreters.durable.records.formats import FIRST_FORMAT
 from effactor_interpreters.fibers.discarded_programs import never_reads_result, returns_result

@@ -33,14 +33,10 @@ from typing import TYPE_CHECKING, Any, TypeAlias, final, override
 from effactor._internal import lazy_annotations
 from effactor._internal.applications import add_application
 from effactor._internal.quoting import quoted
+from effactor._steps.running_calls import RunningCall, current_call
+from effactor._steps.scopes import KeyScope, current_scope
 from effactor.programs._call import builder_of_calls
-from effactor.programs._step_keys import (
-    KeyScope,
-    RunningCall,
-    current_call,
-    current_scope,
-    step_cancelled,
-)
+from effactor.programs._current_step import step_cancelled
 from effactor_interpreters.durable.performing.checkpoints import StepCheckpoints
 from effactor_interpreters.durable.records.steps import origin_of
 from effactor_interpreters.durable.transactions.attempts import (

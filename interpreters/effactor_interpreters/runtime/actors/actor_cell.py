@@ -25,10 +25,10 @@ from typing import TYPE_CHECKING, Any, override
 
 from effactor._internal.arguments import Duration
 from effactor._internal.quoting import quoted
+from effactor._steps.scopes import get_current_scope
 from effactor.actors._checks import check_stop_mode
 from effactor.actors._ref import ActorRef, HowToStop
 from effactor.programs._program import Program, Pure
-from effactor.programs._step_keys import get_current_scope
 from effactor.programs._structure import is_program
 from effactor_interpreters.fibers.discarded_programs import unrun_result
 from effactor_interpreters.fibers.fiber import Fiber

@@ -26,8 +26,9 @@ from threading import get_ident
 from typing import TYPE_CHECKING, Any, Final
 
 from effactor._internal.arguments import Duration
+from effactor._steps.scopes import get_current_scope
+from effactor._steps.work import unstored_work
 from effactor.actors._errors import ActorStopped, MailboxFull
-from effactor.programs._step_keys import get_current_scope, unstored_work
 from effactor_interpreters.runtime.asking.ask import ask_nowait
 from effactor_interpreters.runtime.asking.asker import ask_seconds
 from effactor_interpreters.runtime.asking.awaited_threads import job_of_this_thread, watch_for_cycle

@@ -26,16 +26,13 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING, cast
 
+from effactor._steps.checkpoints import CheckpointId
+from effactor._steps.scopes import current_scope
+from effactor._steps.subtasks import SubtaskId, retried_subtasks
+from effactor._steps.work import unstored_work
 from effactor.actors._envelope import SendOptions
 from effactor.actors._task import Task
 from effactor.actors._virtual import ROOT
-from effactor.programs._step_keys import (
-    CheckpointId,
-    SubtaskId,
-    current_scope,
-    retried_subtasks,
-    unstored_work,
-)
 from effactor.topics._errors import Unencodable
 from effactor_interpreters.runtime.asking.factory_snapshots import Snapshot, snapshot_of
 from effactor_interpreters.runtime.handling.message_keys import (
@@ -50,8 +47,9 @@ from effactor_interpreters.runtime.state.envelope import MessageEnvelope
 if TYPE_CHECKING:
     from contextvars import Context
 
+    from effactor._steps.keys import StepKey
+    from effactor._steps.scopes import KeyScope
     from effactor.actors._envelope import MessageKind
-    from effactor.programs._step_keys import KeyScope, StepKey
     from effactor_interpreters.fibers.attempts import Attempts, SharedKey
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.runs import Sender

@@ -6,14 +6,17 @@ import weakref
 from functools import partial
 from typing import TYPE_CHECKING
 
+from effactor._steps.scopes import KeyScope
+from effactor._steps.subtasks import SubtaskId
+from effactor._steps.work import KeyedWork, UnstoredWork
 from effactor.actors._task import Task
 from effactor.programs._exits import Succeeded
-from effactor.programs._step_keys import KeyedWork, KeyScope, SubtaskId, UnstoredWork
 from effactor_interpreters.runtime.persistence.encoding import encoding_of
 from effactor_interpreters.runtime.persistence.persistent_classes import class_in_keys, is_stable
 
 if TYPE_CHECKING:
-    from effactor.programs._step_keys import CheckpointRecords, StepKey
+    from effactor._steps.checkpoints import CheckpointRecords
+    from effactor._steps.keys import StepKey
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.envelope import MessageEnvelope
     from effactor_interpreters.runtime.state.system import System
@@ -41,7 +44,7 @@ def new_scope(envelope: MessageEnvelope, key: StepKey, cell: Cell) -> KeyScope:
         subject = partial(_receiver_and_message, envelope.cell, type(cell.actor), envelope.message)
         work = KeyedWork(key, digest, records, subject)
     work.step = envelope.progress
-    work.seed = envelope.seed
+    work.secret = envelope.seed
     work.has_chosen_key = envelope.is_id_chosen
     return KeyScope(work, outer=envelope.sender_scope)
 

@@ -16,8 +16,8 @@ from types import GeneratorType
 from typing import TYPE_CHECKING, Any, Final, cast
 
 from effactor._internal.quoting import outlined
+from effactor._steps.scopes import new_attempt
 from effactor.actors._message import PLAIN_REPLY_TYPES
-from effactor.programs._step_keys import new_attempt
 from effactor_interpreters.fibers.outcomes import Marker
 from effactor_interpreters.runtime.handling.handler_calls import call_handler, finish_work
 from effactor_interpreters.runtime.handling.task_calls import as_coroutine

@@ -10,9 +10,10 @@ from __future__ import annotations
 from asyncio import CancelledError
 from typing import TYPE_CHECKING, Any
 
+from effactor._steps.subtasks import SubtaskId
+from effactor._steps.work import unstored_work
 from effactor.actors._message import PLAIN_REPLY_TYPES, is_declared
 from effactor.events import Delivered, HandlerRaised, Replied
-from effactor.programs._step_keys import SubtaskId, unstored_work
 from effactor_interpreters.fibers.context_variables import (
     PrivateContext,
     PrivateSteps,
@@ -46,7 +47,7 @@ from effactor_interpreters.runtime.state.handler_outcomes import COROUTINE, STAS
 from effactor_interpreters.runtime.turns.current_task import Steps, coroutine
 
 if TYPE_CHECKING:
-    from effactor.programs._step_keys import KeyScope
+    from effactor._steps.scopes import KeyScope
     from effactor_interpreters.fibers.context_variables import Carried
     from effactor_interpreters.runtime.state.cell import Cell
 

@@ -15,8 +15,9 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final, final
 
 from effactor._internal.shown_errors import get_logger
+from effactor._steps.scopes import get_current_scope
+from effactor.programs._call import error_of_unrun_step
 from effactor.programs._exits import Interrupted
-from effactor.programs._step_keys import get_current_scope
 from effactor_interpreters.fibers.attempts import keep_key
 from effactor_interpreters.fibers.fiber import describe_without_text
 from effactor_interpreters.fibers.outcomes import OperationFailed
@@ -26,8 +27,8 @@ from effactor_interpreters.runtime.state.owning_systems import call_within
 if TYPE_CHECKING:
     from collections.abc import Awaitable
 
+    from effactor._steps.running_calls import RunningCall
     from effactor.programs._operation import Operation
-    from effactor.programs._step_keys import RunningCall
     from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.fibers.timer_handle import TimerHandle
     from effactor_interpreters.runtime.state.runs import Sender
@@ -76,7 +77,7 @@ class TaskCall:
             return
         error = task.exception()
         if error is None and self._call is not None and self._call.unrun_step:
-            error = self._call.error_of_unrun_step(task.result())
+            error = error_of_unrun_step(self._call, task.result())
         if isinstance(error, OperationFailed):
             fiber.resume_failed(error.error)
         elif error is not None:

@@ -26,9 +26,9 @@ from inspect import isawaitable, iscoroutine
 from typing import TYPE_CHECKING, Final, final, override
 
 from effactor._internal.quoting import error_text, quoted
+from effactor._steps.scopes import current_scope
 from effactor.programs._exits import Died, Succeeded
 from effactor.programs._names import name_of_function
-from effactor.programs._step_keys import current_scope
 from effactor.programs._structure import is_program
 from effactor_interpreters.runtime.handling.dispatchers import dispatchers_of
 from effactor_interpreters.runtime.state.parts import Part

@@ -29,9 +29,10 @@ from collections import Counter
 from contextvars import Context
 from typing import TYPE_CHECKING, Final, NamedTuple, final
 
+from effactor._steps.running_calls import current_call
+from effactor._steps.scopes import current_scope
 from effactor.actors._errors import ActorStopped
 from effactor.programs._names import name_of
-from effactor.programs._step_keys import current_call, current_scope
 from effactor.streams._sources import AwaitSource
 from effactor_interpreters.fibers.coordination import WaitInLine
 from effactor_interpreters.fibers.fork_and_join import ForksEnding, ForkWait

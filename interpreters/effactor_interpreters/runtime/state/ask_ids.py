@@ -21,14 +21,14 @@ from contextlib import contextmanager
 from hashlib import blake2b
 from typing import TYPE_CHECKING, Final, final
 
-from effactor.programs._step_keys import current_scope
+from effactor._steps.scopes import current_scope
 from effactor_interpreters.runtime.state.envelope import envelope_of
 from effactor_interpreters.runtime.state.held_sends import held_sends
 
 if TYPE_CHECKING:
     from collections.abc import Generator
 
-    from effactor.programs._step_keys import StepKey
+    from effactor._steps.keys import StepKey
     from effactor_interpreters.runtime.state.envelope import MessageEnvelope
     from effactor_interpreters.runtime.state.system import System
 

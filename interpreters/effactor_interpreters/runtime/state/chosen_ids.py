@@ -9,7 +9,10 @@ from __future__ import annotations
 
 from typing import Final, final
 
-from effactor.programs._step_keys import SeededId, SubtaskId, current_call, current_scope
+from effactor._steps.keys import IdWithSecret
+from effactor._steps.running_calls import current_call
+from effactor._steps.scopes import current_scope
+from effactor._steps.subtasks import SubtaskId
 
 OWN_ID_HEADER: Final = "effactor-own-id"
 """The header that marks an id as effactor's own on its way to another process."""
@@ -47,7 +50,7 @@ def is_chosen(message_id: str, receiver: str) -> bool:
         return False
     if scope is not None and scope.work.is_of_format_6:
         return False
-    if isinstance(message_id, SeededId):
+    if isinstance(message_id, IdWithSecret):
         return message_id.is_chosen
     call = current_call.get()
     if call is not None and call.attempt > 1 and str(call.key) in message_id:

@@ -10,7 +10,7 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
 
-from effactor.programs._step_keys import current_scope
+from effactor._steps.scopes import current_scope
 
 if TYPE_CHECKING:
     from collections.abc import Generator

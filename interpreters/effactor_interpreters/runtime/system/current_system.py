@@ -17,8 +17,8 @@ from typing import TYPE_CHECKING, Any, Final
 from weakref import WeakKeyDictionary
 
 from effactor._internal.quoting import quoted
+from effactor._steps.scopes import PROGRAM_BODY, current_scope
 from effactor.actors._errors import UnboundRef
-from effactor.programs._step_keys import PROGRAM_BODY, current_scope
 from effactor_interpreters.runtime.actors.finding import binding_for
 from effactor_interpreters.runtime.actors.virtual_actors import activations_of
 from effactor_interpreters.runtime.state.cell import Cell

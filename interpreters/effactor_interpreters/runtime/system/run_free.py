@@ -7,11 +7,13 @@ from typing import TYPE_CHECKING, Any
 
 from returns.result import Success
 
+from effactor._steps.running_calls import IN_HANDLER, current_call
+from effactor._steps.scopes import current_scope
+from effactor._steps.work import unstored_work
 from effactor.actors._errors import ActorStopped
 from effactor.programs._again import Again, in_rounds
 from effactor.programs._exits import FailedWith, Succeeded
 from effactor.programs._program import Program
-from effactor.programs._step_keys import IN_HANDLER, current_call, current_scope, unstored_work
 from effactor.programs._structure import require_program
 from effactor_interpreters.fibers.context_variables import using_values
 from effactor_interpreters.fibers.discarded_programs import check_result

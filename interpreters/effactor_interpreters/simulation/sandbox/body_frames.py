@@ -14,7 +14,7 @@ from inspect import CO_GENERATOR
 from itertools import takewhile
 from typing import TYPE_CHECKING, Final
 
-from effactor.programs._step_keys import PROGRAM_BODY, current_scope
+from effactor._steps.scopes import PROGRAM_BODY, current_scope
 
 if TYPE_CHECKING:
     from types import FrameType

@@ -15,7 +15,7 @@ from __future__ import annotations
 import sys
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from effactor.programs._step_keys import PROGRAM_BODY, current_scope
+from effactor._steps.scopes import PROGRAM_BODY, current_scope
 from effactor_interpreters.fibers.source_lines import line_of
 from effactor_interpreters.fibers.user_code import is_user_file
 from effactor_interpreters.simulation.sandbox.body_frames import body_frame, module_of

@@ -21,8 +21,8 @@ from effactor_interpreters.testing.crash_sweep.world import RunRound
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterator, Mapping
 
+    from effactor._steps.checkpoints import CheckpointId
     from effactor.programs._exits import Exit
-    from effactor.programs._step_keys import CheckpointId
     from effactor_interpreters.durable.machine.environment import Environment
     from effactor_interpreters.durable.machine.held_exceptions import RunRaised
     from effactor_interpreters.durable.machine.state_machine import Machine

@@ -27,18 +27,17 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final, final
 
 from effactor._internal.quoting import quoted
+from effactor._steps.checkpoints import MARK_SEPARATOR, CheckpointId, agent_run_of
+from effactor._steps.scopes import current_scope
 from effactor.programs._exits import Succeeded
-from effactor.programs._step_keys import CheckpointId, current_scope
 
 if TYPE_CHECKING:
-    from effactor.programs._step_keys import CheckpointRecords, KeyScope
+    from effactor._steps.checkpoints import CheckpointRecords
+    from effactor._steps.scopes import KeyScope
 
 # Before each tool call we store an empty checkpoint, called a mark, to record that the call has
 # begun. The mark's name is this prefix followed by the call's name.
 _MARK: Final = "begin "
-# The checkpoint that records the start of a tool call has the path `<agent run>/<tool call>`. No
-# other checkpoint path contains a slash, so the slash also identifies these checkpoints.
-_SEPARATOR: Final = "/"
 _SHOWN_NAMES: Final = 5
 
 
@@ -64,7 +63,7 @@ class BegunCalls:
         work = self._scope.work
         caller = current_scope.get()
         assert caller is not None
-        path = f"{self._scope.path}{_SEPARATOR}{work.digest([caller.path, name])}"
+        path = f"{self._scope.path}{MARK_SEPARATOR}{work.digest([caller.path, name])}"
         mark = CheckpointId(work.id, path, self._scope.within, _MARK + name)
         if await self._records.load(mark) is None:
             if self._check is not None:
@@ -97,11 +96,6 @@ class BegunCalls:
                 "them again with new keys; restore the agent until this step has ended, with the "
                 "names, parameters and requires_approval of its tools"
             )
-
-
-def agent_run_of(checkpoint: CheckpointId) -> str:
-    """Return the path of the agent run if *checkpoint* is a mark, and otherwise ""."""
-    return checkpoint.path.rpartition(_SEPARATOR)[0]
 
 
 def some_of(names: list[str]) -> str:

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections import OrderedDict
 from typing import TYPE_CHECKING, Final, final
 
-from effactor.programs._begun_calls import agent_run_of
+from effactor._steps.checkpoints import agent_run_of
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Container, Iterable
 
-    from effactor.programs._step_keys import CheckpointId
+    from effactor._steps.checkpoints import CheckpointId
 
 # The `CheckpointId.scope` of all agent runs. No real scope has this path.
 _AGENT_RUNS: Final = "/"

@@ -1,0 +1,48 @@
+"""The state of the `free_call` or `free_thread` whose function is running."""
+
+from __future__ import annotations
+
+from contextvars import ContextVar
+from typing import (
+    TYPE_CHECKING,
+    Final,
+    final,
+)
+
+if TYPE_CHECKING:
+    from effactor._steps.keys import StepKey
+    from effactor._steps.subtasks import RetriedSubtasks
+
+
+@final
+class RunningCall:
+    """The state of a running `free_call` or `free_thread`, for `step_key()` and similar calls.
+
+    Every call creates an instance, so for speed the class has no `__init__`.
+
+    Attributes:
+        key: The result of `step_key` if there is no `KeyScope`. Empty until it is first needed.
+        attempt: The result of `step_attempt` if there is no `KeyScope`.
+        is_cancelled: Whether a timeout or an interrupt is waiting for the call to end.
+        subtasks: Keeps the keys of the call's agent tasks the same in each attempt. Set only if a
+            `retry` inside a `KeyScope` may repeat the call.
+        unrun_step: If the call has built the step of a transaction, the error for never running it.
+        has_run_program: Whether the call has used `run_free`, which may have run that step.
+    """
+
+    key: StepKey = ""
+    attempt: int = 1
+    is_cancelled: bool = False
+    subtasks: RetriedSubtasks | None = None
+    unrun_step: str = ""
+    has_run_program: bool = False
+
+
+IN_HANDLER: Final = RunningCall()
+"""The value of `current_call` inside actors. This object is shared, and must not be modified."""
+
+current_call: Final[ContextVar[RunningCall | None]] = ContextVar("effactor_call", default=None)
+"""The `free_call` or `free_thread` call that is running now, or `IN_HANDLER` inside an actor. The
+runtime sets this variable, and `@transaction` and the `step_*` functions, such as `step_key`, read
+it.
+"""

@@ -1,0 +1,134 @@
+"""What the code of a step may ask about that step, and `step_progress`.
+
+The state that these functions read is in `effactor._steps`.
+"""
+
+from __future__ import annotations
+
+import os
+import threading
+
+from effactor._steps.running_calls import IN_HANDLER, current_call
+from effactor._steps.scopes import PROGRAM_BODY, current_scope
+from effactor._steps.work import unstored_work
+
+
+def step_key() -> str:
+    """Return the idempotency key of the current step: pass it to a service that must act once.
+
+    Call it in a function of `free_call` or `free_thread`, or in a handler. A call keeps its key in
+    all attempts of a `retry` around it, even after a result that the program has rejected, and in a
+    durable run also after a crash and a `resume`. An ask or a transaction gets a new key only after
+    a rejected result. In a handler, the key is the message's id, which is either the sending step's
+    key or the value of `SendOptions(id=...)`. Each `checkpoint` has a key of its own, and so has
+    each `Task` that a durable step sends to an agent. Tasks of asyncio and `asyncio.to_thread`
+    inherit the key; actors and `run_in_executor` do not.
+
+    Returns:
+        The key. Outside of a durable run it is random; in a simulation it comes from the seed. In
+        the handler of a message without an id, each call returns a new key, so keep the result.
+
+    Raises:
+        RuntimeError: Outside of a step or a handler, and in the body of a durable workflow. Also
+            in an agent that works for a durable step, if a repetition could get another key.
+    """
+    scope = current_scope.get()
+    if scope is PROGRAM_BODY:
+        raise RuntimeError(
+            "step_key: the body of a durable workflow is not a step, and has no key; call it in a "
+            "function of free_call, or write yield from free_call(step_key) or free_uuid()"
+        )
+    unstored = unstored_work.get()
+    if unstored is not None and unstored.refusal and (scope is None or not scope.is_stored):
+        raise RuntimeError(f"step_key: {unstored.refusal}")
+    if scope is not None:
+        return scope.key
+    call = current_call.get()
+    if call is None:
+        raise RuntimeError(
+            "step_key: this code is not in a step or a handler, so it has no key; inside of a "
+            "step, start threads with asyncio.to_thread(function), because run_in_executor and "
+            "Thread pass no key on; in the body of a workflow, call it in a function of free_call; "
+            "in a unit test, write simulate(free_call(function, ...))"
+        )
+    if call is IN_HANDLER:
+        return os.urandom(16).hex()
+    # `setdefault` is atomic, so all threads of one call get the same key.
+    return str(vars(call).setdefault("key", os.urandom(16).hex()))
+
+
+def step_progress(value: object) -> None:
+    """Append a value to the progress log of the durable run, from inside one of its steps.
+
+    It never waits, and works in async code and in threads. `Durable.read_progress` yields the
+    value in any process, usually within 50 ms. If the step is repeated, its new entries replace the
+    old ones: `ProgressEntry` says how a reader sees that. The entries of a task that outlives its
+    step are ignored.
+
+    It does nothing outside of a durable run, and on Temporal. So a test can call the function of a
+    step directly.
+
+    Args:
+        value: Any value that a durable run can store, such as a percentage or a model's token.
+
+    Raises:
+        Unencodable: If *value* cannot be stored.
+        RuntimeError: If 16 MiB of entries wait for the database. Also in the body of a durable
+            workflow, which uses `free_progress`, and in a thread that is neither the main thread
+            nor part of a step or a handler.
+    """
+    scope = current_scope.get()
+    if scope is PROGRAM_BODY:
+        raise RuntimeError(
+            "step_progress: the body of a durable workflow is not a step; write "
+            "yield from free_progress(value)"
+        )
+    if scope is not None:
+        scope.add_progress(value)
+    elif current_call.get() is None and threading.current_thread() is not threading.main_thread():
+        # A step may have started this thread without its context, and would lose the entries
+        # without noticing. On the main thread, the caller is a test or a script that has no log.
+        raise RuntimeError(
+            "step_progress: this thread is not in a step or a handler; inside of a step, start "
+            "threads with asyncio.to_thread(function); in the body of a workflow, write yield from "
+            "free_progress(value); in a unit test, write simulate(free_call(function, ...))"
+        )
+
+
+def step_cancelled() -> bool:
+    """Return whether a timeout or an interrupt has cancelled the current step.
+
+    A thread cannot be cancelled, so the program waits until a function of `free_thread` has ended.
+    Let a long function ask this before each effect, and return early.
+
+    Returns:
+        Whether the result of the step is no longer needed. Outside of a step, False.
+    """
+    call = current_call.get()
+    return call is not None and call.is_cancelled
+
+
+def step_attempt() -> int:
+    """Return the number of the current step's attempt, starting at 1.
+
+    Each `retry` and each `resume` that repeats a step with its key counts. A repetition after a
+    crash does not. For a service that would repeat a stored error for the same key, write
+    `f"{step_key()}/{step_attempt()}"`. That service then acts twice if an answer is lost.
+
+    Returns:
+        The number. Outside of a step it is 1.
+
+    Raises:
+        RuntimeError: In the body of a durable workflow, which runs again at each replay.
+    """
+    scope = current_scope.get()
+    if scope is PROGRAM_BODY:
+        raise RuntimeError(
+            "step_attempt: the body of a durable workflow is not a step; call it in a function of "
+            "free_call"
+        )
+    if scope is not None:
+        scope.allow_other_calls()  # the number may become an argument of a checkpoint
+        return 1 if scope.work.records is None else scope.work.records.attempt
+    call = current_call.get()
+    return 1 if call is None else call.attempt
