@@ -11,10 +11,8 @@ import pytest
 from effactor_interpreters.simulation.choices.servers import real_servers
 from effactor_interpreters.testing.races.capture.child_process import uninterrupted
 from effactor_interpreters.testing.races.capture.named_databases import NamedDatabases
-from effactor_interpreters.testing.races.comparing.databases import (
-    ServerDatabase,
-    server_database_at,
-)
+from effactor_interpreters.testing.races.comparing.databases.locations import server_database_at
+from effactor_interpreters.testing.races.comparing.databases.snapshots import ServerDatabase
 
 if TYPE_CHECKING:
     from postgres_node import PostgresNode

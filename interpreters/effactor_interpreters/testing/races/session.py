@@ -66,11 +66,11 @@ from effactor_interpreters.testing.races.capture.shared_connections import (
 )
 from effactor_interpreters.testing.races.capture.sqlite_copies import CONNECTOR
 from effactor_interpreters.testing.races.comparing.blocked_sockets import remember_real_sockets
-from effactor_interpreters.testing.races.comparing.databases import (
+from effactor_interpreters.testing.races.comparing.databases.locations import server_database_at
+from effactor_interpreters.testing.races.comparing.databases.postgres import PostgresDatabase
+from effactor_interpreters.testing.races.comparing.databases.snapshots import (
     DatabaseAccessError,
-    PostgresDatabase,
     Snapshot,
-    server_database_at,
 )
 from effactor_interpreters.testing.races.comparing.outcomes import changed_tables
 from effactor_interpreters.testing.races.ledger import Ledger

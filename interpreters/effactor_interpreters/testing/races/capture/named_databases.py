@@ -13,10 +13,8 @@ from dataclasses import replace
 from typing import Final
 
 from effactor_interpreters.simulation.choices.servers import ServerUrl, parse_url
-from effactor_interpreters.testing.races.comparing.databases import (
-    PostgresDatabase,
-    server_database_at,
-)
+from effactor_interpreters.testing.races.comparing.databases.locations import server_database_at
+from effactor_interpreters.testing.races.comparing.databases.postgres import PostgresDatabase
 
 _DATABASES: Final = "SELECT oid, datname FROM pg_database WHERE datallowconn AND NOT datistemplate"
 

@@ -55,14 +55,14 @@ from effactor_interpreters.testing.races.capture.sqlite_copies import (
     image_through,
     tables_in,
 )
-from effactor_interpreters.testing.races.comparing.databases import (
+from effactor_interpreters.testing.races.comparing.databases.locations import server_database_at
+from effactor_interpreters.testing.races.comparing.databases.postgres import PostgresDatabase
+from effactor_interpreters.testing.races.comparing.databases.snapshots import (
     DatabaseAccessError,
-    PostgresDatabase,
     ServerDatabase,
     Snapshot,
-    server_database_at,
-    watching_sqlite,
 )
+from effactor_interpreters.testing.races.comparing.databases.sqlite import watching_sqlite
 from effactor_interpreters.testing.races.comparing.outcomes import Table
 from effactor_interpreters.testing.races.comparing.statements import uses_rows, written_tables
 

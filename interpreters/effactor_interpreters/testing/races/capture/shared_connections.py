@@ -18,7 +18,7 @@ from functools import partial
 from typing import Any, NamedTuple, TypeAlias
 from weakref import WeakSet
 
-from effactor_interpreters.testing.races.comparing.databases import DatabaseAccessError
+from effactor_interpreters.testing.races.comparing.databases.snapshots import DatabaseAccessError
 
 Foreign: TypeAlias = Any
 """An object from an ORM or a web framework. It is untyped, because effactor does not depend on

@@ -25,13 +25,15 @@ from urllib.parse import parse_qs, unquote, urlsplit
 from effactor_interpreters.simulation.internals.patches import Patches
 from effactor_interpreters.simulation.sandbox.escapes import escape
 from effactor_interpreters.storage.sqlite_files import FileConnection
-from effactor_interpreters.testing.races.comparing.databases import (
+from effactor_interpreters.testing.races.comparing.databases.snapshots import (
     DatabaseAccessError,
-    Reader,
     Snapshot,
+    id_offset,
+)
+from effactor_interpreters.testing.races.comparing.databases.sqlite import (
+    Reader,
     SqliteDatabase,
     fetch_from_sqlite,
-    id_offset,
     quoted_name,
 )
 from effactor_interpreters.testing.races.comparing.outcomes import Table, Tables

@@ -23,14 +23,14 @@ from effactor_interpreters.simulation.sandbox.escapes import escape
 from effactor_interpreters.simulation.sandbox.guard import current_campaign
 from effactor_interpreters.simulation.servers.connections import current_connections
 from effactor_interpreters.simulation.world.participants import current_participants
-from effactor_interpreters.testing.races.comparing.databases import (
+from effactor_interpreters.testing.races.comparing.databases.locations import database_at
+from effactor_interpreters.testing.races.comparing.databases.snapshots import (
     Database,
     DatabaseAccessError,
     Location,
     Snapshot,
-    database_at,
-    watching_sqlite,
 )
+from effactor_interpreters.testing.races.comparing.databases.sqlite import watching_sqlite
 from effactor_interpreters.testing.races.comparing.outcomes import (
     OBSERVED,
     OperationResult,

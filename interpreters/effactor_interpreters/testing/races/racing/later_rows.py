@@ -38,7 +38,7 @@ from effactor_interpreters.testing.races.capture import django_support
 from effactor_interpreters.testing.races.capture.operations import Change, RowChange, row_changes
 from effactor_interpreters.testing.races.capture.recording import RecordedRequest, State
 from effactor_interpreters.testing.races.capture.sqlite_copies import image_with, tables_in
-from effactor_interpreters.testing.races.comparing.databases import Snapshot
+from effactor_interpreters.testing.races.comparing.databases.snapshots import Snapshot
 from effactor_interpreters.testing.races.comparing.outcomes import Column, Row, Table, Tables
 from effactor_interpreters.testing.races.comparing.statements import (
     bare_name,

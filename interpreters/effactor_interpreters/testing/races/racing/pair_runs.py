@@ -36,13 +36,13 @@ from effactor_interpreters.testing.races.capture.own_connections import (
 )
 from effactor_interpreters.testing.races.capture.recording import RecordedRequest, State
 from effactor_interpreters.testing.races.capture.sqlite_copies import CONNECTOR, SqliteCopy
-from effactor_interpreters.testing.races.comparing.databases import (
+from effactor_interpreters.testing.races.comparing.databases.locations import server_database_at
+from effactor_interpreters.testing.races.comparing.databases.snapshots import (
     Database,
     DatabaseAccessError,
     Location,
     ServerDatabase,
     name_of,
-    server_database_at,
 )
 from effactor_interpreters.testing.races.comparing.errors import RaceFound
 from effactor_interpreters.testing.races.comparing.scenario import Databases, RaceScenario
