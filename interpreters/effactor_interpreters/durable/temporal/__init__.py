@@ -17,6 +17,7 @@ The activity timeouts and the warning about a long history are in `workflow`. Th
 maximum number of activities are in `worker`, and the heartbeats in `step_activity`. The rest:
 
 * `engine`: the client side, which implements the methods of `Durable`
+* `statuses`: builds the `RunStatus` of a run, and lists those of many
 * `connection`: the client for a task queue, its timeouts and its errors
 * `history`: reads a workflow's state from outside, for `check`, `status` and other workers
 * `executions`: what Temporal says about a workflow, and which of its statuses are open

@@ -10,8 +10,6 @@ import math
 import time
 from collections import Counter
 from contextlib import suppress
-from dataclasses import replace
-from datetime import UTC, datetime
 from itertools import islice
 from typing import TYPE_CHECKING, Any, Final, final
 from uuid import uuid4
@@ -21,7 +19,7 @@ from temporalio.api.taskqueue.v1 import TaskQueue
 from temporalio.api.workflowservice import v1 as service
 from temporalio.client import WorkflowContinuedAsNewError, WorkflowFailureError
 from temporalio.common import WorkflowIDReusePolicy
-from temporalio.exceptions import ApplicationError, TerminatedError, WorkflowAlreadyStartedError
+from temporalio.exceptions import WorkflowAlreadyStartedError
 from temporalio.service import RPCError, RPCStatusCode
 
 from effactor._internal.quoting import error_text, quoted
@@ -31,8 +29,6 @@ from effactor_interpreters.durable.engine import (
     RunStatus,
     StartedRun,
     StoredTimers,
-    decode_progress,
-    with_exception,
 )
 from effactor_interpreters.durable.machine.held_exceptions import (
     CodeMismatch,
@@ -72,9 +68,9 @@ from effactor_interpreters.durable.temporal.run_format import (
     format_of_call,
     is_readable,
     is_too_new,
-    why_unreadable,
 )
 from effactor_interpreters.durable.temporal.signal_keys import SignalSender
+from effactor_interpreters.durable.temporal.statuses import StatusReader, refuse_later_format
 from effactor_interpreters.durable.temporal.worker import TemporalWorker
 from effactor_interpreters.durable.temporal.workflow_state import (
     REPAIR,
@@ -100,7 +96,6 @@ if TYPE_CHECKING:
     from effactor_interpreters.durable.records.programs import ProgramCall
     from effactor_interpreters.durable.temporal.executions import Execution
     from effactor_interpreters.durable.temporal.workflow_state import (
-        WorkflowDecision,
         WorkflowState,
     )
     from effactor_interpreters.storage.store import Store
@@ -120,7 +115,6 @@ _LISTING_DELAY: Final = 2.0  # how many seconds a new run may need to appear in 
 # How many stuck runs we recheck each time the metrics are read. Each run costs two requests.
 _MAX_RECHECKED_STUCK_RUNS: Final = 100
 _CHILDREN_AT_ONCE: Final = 20  # how many children `cancel` reads concurrently
-_PAUSED: Final = "it is paused in Temporal, and continues after `temporal workflow unpause`"
 
 
 @final
@@ -571,7 +565,7 @@ class TemporalEngine:
     async def terminate(self, run: str) -> bool:
         """End a run as cancelled, without its finalizers; return False if it has ended."""
         reader = await WorkflowReader.of(self._connection, run)
-        await _refuse_later_format(reader)
+        await refuse_later_format(reader)
         if reader.description.state == "running":
             with suppress(LookupError):
                 async with self._connection.workflow(run) as handle:
@@ -593,74 +587,16 @@ class TemporalEngine:
     async def _list(self, condition: str) -> list[Execution]:
         return await listing.list_workflows(self._connection, condition)
 
+    @property
+    def _statuses(self) -> StatusReader:
+        return StatusReader(self._connection, self._environment.programs.values, self._limits)
+
     async def status(self, run: str) -> RunStatus:
-        reader = await WorkflowReader.of(self._connection, run)
-        await _refuse_later_format(reader)
-        return await self._status_of(reader)
-
-    async def _status_of(self, reader: WorkflowReader) -> RunStatus:
-        description = reader.description
-        run_format = await reader.run_format()
-        if not is_readable(run_format):
-            return await _status_of_unreadable(description, run_format)
-        values = self._environment.programs.values
-        status = replace(
-            await _basic_status(description),
-            progress=decode_progress(await memo.progress_of(description), values),
-            unread_signals=await memo.unread_at_end(description),
-        )
-        if status.state == "running":
-            status = await _with_latest_decision(status, reader, self._connection)
-            if description.is_paused and status.state == "running":
-                return replace(status, reason=_PAUSED)
-            return await self._with_own_permit_reason(status)
-        if description.is_terminated:
-            status = replace(status, unread_signals=await _unread_when_terminated(reader))
-        if status.state == "failed" or description.is_terminated:
-            return await self._with_reason_of_end(status, description.run_id)
-        return status
-
-    async def _with_own_permit_reason(self, status: RunStatus) -> RunStatus:
-        if self._limits is not None and status.state == "running" and status.waits:
-            # All else in a status comes from Temporal, and stays readable while the store fails.
-            with suppress(StoreFailed):
-                return replace(status, reason=await self._limits.own_permit_reason(status.id))
-        return status
-
-    async def _with_reason_of_end(self, status: RunStatus, execution: str) -> RunStatus:
-        try:
-            async with self._connection.workflow(status.id, execution) as handle:
-                await handle.result(follow_runs=False)
-        except WorkflowFailureError as error:
-            cause = error.cause
-            if isinstance(cause, ApplicationError) and len(cause.details) > 1:
-                # Read the reason from the error's details. If the client has a payload codec, the
-                # error's message omits the reason, because messages are not encrypted.
-                _, reason, *later = cause.details
-                traceback = later[0] if later else ""
-                return replace(status, reason=str(reason), traceback=str(traceback))
-            reason = cause.message if isinstance(cause, TerminatedError) else str(cause)
-            return replace(status, reason=reason)
-        return status
+        return await self._statuses.status(run)
 
     async def statuses(self, selection: RunFilter) -> list[RunStatus]:
         """Return the status of each selected run, in the order of their start."""
-        statuses: list[RunStatus] = []
-        for listed in await listing.list_runs(self._connection, selection):
-            if len(statuses) == selection.limit:
-                break
-            with suppress(LookupError):  # the run was deleted meanwhile
-                reader = await WorkflowReader.of(self._connection, listed.id)
-                if selection.program in {None, reader.description.workflow_type}:
-                    try:
-                        status = await self._status_of(reader)
-                    except RunTooNew as error:  # a later release has just written to the run
-                        status = await _status_of_unreadable(reader.description, error.format)
-                    if selection.state in {None, status.state}:
-                        # Use the listing's start time, which may be rounded, because pagination
-                        # compares against that value.
-                        statuses.append(replace(status, started=listed.started))
-        return statuses
+        return await self._statuses.statuses(selection)
 
     async def counts(self) -> dict[str, int]:
         """Count the running runs, and the stuck runs that this worker knows of."""
@@ -851,44 +787,6 @@ async def _as_repeating_run(reader: WorkflowReader) -> RepeatingRun | None:
     return RepeatingRun(description.id, began, decision.repeatable_since, is_stuck)
 
 
-async def _refuse_later_format(reader: WorkflowReader) -> None:
-    run_format = await reader.run_format()
-    if is_too_new(run_format):
-        raise RunTooNew(reader.description.id, run_format)
-
-
-async def _basic_status(workflow: Execution) -> RunStatus:
-    """Return a status with only the fields that are readable in every format version."""
-    return RunStatus(
-        workflow.id,
-        str(await workflow.memo_value(memo.CALL, workflow.workflow_type)),
-        workflow.state,
-        started=await memo.start_of_run(workflow),
-        changed=workflow.close_time or workflow.start_time,
-        waits=(),
-        reason="",
-    )
-
-
-async def _status_of_unreadable(workflow: Execution, run_format: int) -> RunStatus:
-    status = replace(await _basic_status(workflow), reason=why_unreadable(run_format))
-    if status.state == "running" and not is_too_new(run_format):
-        return replace(status, state="stuck")
-    return status
-
-
-async def _unread_when_terminated(reader: WorkflowReader) -> tuple[str, ...]:
-    """Read the unread signals from the history, because the workflow could not write its memo."""
-    try:
-        latest = await reader.latest_decision()
-    except StoreFailed:
-        raise
-    except Exception:
-        # The run may have been terminated because a codec fails on its history, with any error.
-        return ()
-    return latest.unread_signals
-
-
 def _state_without_history(reader: WorkflowReader) -> StoredState:
     description = reader.description
     stored = StoredState(description.id, description.state)
@@ -920,45 +818,6 @@ def _awaited_children(reader: WorkflowReader) -> list[str]:
     children = reader.description.raw_description.pending_children
     abandon = ParentClosePolicy.PARENT_CLOSE_POLICY_ABANDON
     return sorted(child.workflow_id for child in children if child.parent_close_policy != abandon)
-
-
-async def _is_stuck(reader: WorkflowReader) -> bool:
-    if reader.description.state != "running":
-        return False
-    await _refuse_later_format(reader)
-    return bool(await reader.stuck_reason()) or (await reader.latest_decision()).held is not None
-
-
-async def _waits_of(decision: WorkflowDecision, connection: TemporalConnection) -> tuple[str, ...]:
-    """Describe what the run is waiting for, and add a remark to each child that is stuck."""
-    waits = list(decision.waits)
-    for index, child in enumerate(decision.children_of_waits):
-        with suppress(LookupError, RunTooNew):  # the child is deleted or unreadable
-            if child and await _is_stuck(await WorkflowReader.of(connection, child)):
-                waits[index] += ", which is stuck"
-    return tuple(waits)
-
-
-async def _with_latest_decision(
-    status: RunStatus, reader: WorkflowReader, connection: TemporalConnection
-) -> RunStatus:
-    """Add an unfinished run's waits, unread signals and stuck reason to *status*."""
-    reason = await reader.stuck_reason()
-    if reason:
-        status = replace(status, state="stuck", reason=reason)
-        if reader.has_failing_task:
-            # Return without the latest decision. It is in the history, and we might be unable to
-            # decode the history.
-            return status
-    latest = await reader.latest_decision()
-    decision = latest.decision
-    if latest.held is not None and not reason:
-        status = with_exception(status, latest.held)
-    if decision is not None:
-        status = replace(status, changed=datetime.fromtimestamp(decision.at, UTC))
-        if not reason:
-            status = replace(status, waits=await _waits_of(decision, connection))
-    return replace(status, unread_signals=latest.unread_signals)
 
 
 async def _would_decide_otherwise(run: str, workflow: WorkflowState, worker: WorkerState) -> bool:
