@@ -35,7 +35,6 @@ from doctest import ELLIPSIS, NORMALIZE_WHITESPACE, REPORT_NDIFF, OutputChecker
 from doctest import Example as Expected
 from functools import cached_property
 from importlib import import_module
-from importlib.util import find_spec
 from io import StringIO
 from pathlib import Path
 from types import ModuleType
@@ -74,19 +73,10 @@ pytest_plugins = [
     "timing",
 ]
 
-# `make test` does not install what these import. In the gate, other tests fail if it is missing.
-_NEED_LIBRARIES = [
-    "tests/cli/test_move_to_postgres.py",
-    "tests/databases/test_used_cursors.py",
-    "tests/docs/test_fragments_of_passwords.py",
-    "tests/durable/durable_agents",
-    "tests/durable/test_marked_secrets.py",
-    "tests/durable/test_no_text_of_requests.py",
-    "tests/storage/test_hostile_roles.py",
+collect_ignore = [
+    "docs/_build",  # the site has copies of the examples' tests
+    "docs/examples/tour",  # tests/docs/test_tour.py runs it in its own folder
 ]
-collect_ignore = [] if find_spec("pydantic_ai") else _NEED_LIBRARIES
-collect_ignore.append("docs/_build")  # the site has copies of the examples' tests
-collect_ignore.append("docs/examples/tour")  # tests/docs/test_tour.py runs it in its own folder
 
 os.environ.pop("COLUMNS", None)  # it would change the width of the reports that tests compare
 

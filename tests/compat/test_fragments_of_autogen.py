@@ -1,19 +1,17 @@
-"""The migration page holds for the real AutoGen, which only the benchmarks' environment has."""
+"""The migration page holds for the real AutoGen, which has an environment of its own."""
 
 from __future__ import annotations
 
 import subprocess
-from typing import TYPE_CHECKING, Final
+from pathlib import Path
+from typing import Final
 
 import pytest
 from fragments import blocks
-from tiny_benchmarks import PYTHON
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 pytestmark = pytest.mark.process
 
+PYTHON: Final = Path(__file__).parents[2] / ".venv/share/autogen/bin/python"
 TILL: Final = blocks("migrate/autogen.md", "python")[0].replace(
     "from effactor.compat.autogen import", "from autogen_core import"
 )
@@ -45,6 +43,7 @@ asyncio.run(main())
 
 
 def output_of(code: str, folder: Path) -> str:
+    assert PYTHON.exists(), "run `make autogen`"
     script = folder / "application.py"
     script.write_text(code, encoding="utf-8")
     return subprocess.check_output([PYTHON, script], text=True)

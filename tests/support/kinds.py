@@ -10,11 +10,12 @@ from __future__ import annotations
 import os
 from collections import Counter
 from functools import partial
+from importlib.util import find_spec
 from typing import TYPE_CHECKING, Final
 
 import pytest
 from hypothesis import is_hypothesis_test
-from parts import PARTS, part_of
+from parts import PARTS, part_of, parts_of_file
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator
@@ -49,12 +50,25 @@ CHECKLISTS: Final = (
 )
 """`make test` runs all cases of these: the last case shows what a new name or option lacks."""
 
+NEED_LIBRARIES: Final = (
+    "tests/cli/test_move_to_postgres.py",
+    "tests/databases/test_used_cursors.py",
+    "tests/docs/test_fragments_of_passwords.py",
+    "tests/durable/durable_agents",
+    "tests/durable/test_marked_secrets.py",
+    "tests/durable/test_no_text_of_requests.py",
+    "tests/storage/test_hostile_roles.py",
+)
+"""`make test` does not install what these import. In the gate, other tests fail without it."""
+
 _GROUP: Final = pytest.StashKey[str]()
 _stop_of_group: dict[str, Callable[[], None]] = {}
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    parser.addoption("--part", choices=list(PARTS), help="run only the tests of this part")
+    parser.addoption(
+        "--part", action="append", choices=list(PARTS), help="run only the tests of these parts"
+    )
     parser.addoption("--campaign", action="store_true", help="run the tests of the campaign")
 
 
@@ -62,8 +76,16 @@ def _has_mark(item: pytest.Item, *names: str) -> bool:
     return any(mark.name in names for mark in item.iter_markers())
 
 
+def _is_beyond_make_test(item: pytest.Item) -> bool:
+    """Tell whether `make test` does not collect the file, so that the test needs a mark to run."""
+    is_guide = item.nodeid.startswith("docs/") and not item.nodeid.startswith("docs/examples/")
+    return is_guide or item.nodeid.startswith(NEED_LIBRARIES)
+
+
 def _needs_another_process(item: pytest.Item) -> bool:
     if isinstance(item, pytest.Function):
+        if _is_beyond_make_test(item) and not _has_mark(item, "thorough", "search"):
+            return True
         return not SERVERS.keys().isdisjoint(item.fixturenames)
     # It is a block of a page. Pages run commands, and use the group `libraries`.
     return item.path != item.config.rootpath / "README.md"
@@ -112,12 +134,14 @@ def _part_of(item: pytest.Item) -> str:
 
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
-    """Do not import the tests of other parts, which would take half a minute."""
-    part = config.getoption("part")
-    if part is None or collection_path.is_dir():
+    """Leave out what cannot be imported, and other parts, which would take half a minute."""
+    path = collection_path.relative_to(config.rootpath, walk_up=True).as_posix()
+    if path in NEED_LIBRARIES and not find_spec("pydantic_ai"):
+        return True
+    parts = config.getoption("part")
+    if parts is None or collection_path.is_dir():
         return None
-    path = collection_path.relative_to(config.rootpath).as_posix()
-    return None if part_of(path, is_on_temporal=part == "temporal") == part else True
+    return True if parts_of_file(path).isdisjoint(parts) else None
 
 
 def _group_of(item: pytest.Item) -> str:
@@ -158,9 +182,9 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
         if config.option.markexpr == "not campaign":  # the default, of pyproject.toml
             config.option.markexpr = ""
         items[:] = [item for item in items if _is_in_campaign(item)]
-    part = config.getoption("part")
-    if part is not None:
-        items[:] = [item for item in items if _part_of(item) == part]
+    parts = config.getoption("part")
+    if parts is not None:
+        items[:] = [item for item in items if _part_of(item) in parts]
     if config.getoption("loadgroup", default=False):
         _distribute(items)
 

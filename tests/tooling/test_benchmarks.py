@@ -1,16 +1,18 @@
-"""The gate runs each benchmark, and the command tells of one that is broken."""
+"""The campaign runs each benchmark, and the command tells of one that is broken."""
 
 from __future__ import annotations
 
+from pathlib import Path
+
 import pytest
-from parts import PARTS, part_of
-from tiny_benchmarks import COMMANDS, ROOT
+from tiny_benchmarks import COMMANDS, COMMANDS_ON_KAFKA
 
 from benchmarks import __main__ as runner
 from benchmarks.catalogue import MODULES
 from benchmarks.measuring import FULL, Comparison, exit_status, overhead, speedup
 
-ALL_COMMANDS = [command for commands in COMMANDS.values() for command in commands]
+ROOT = Path(__file__).parents[2]
+ALL_COMMANDS = [*COMMANDS, *COMMANDS_ON_KAFKA]
 
 
 def modules_with(text: str) -> set[str]:
@@ -26,22 +28,14 @@ def test_each_module_with_rows_is_a_topic() -> None:
     assert modules_with("async def rows(") == {f"benchmarks.{name}" for name in MODULES.values()}
 
 
-def test_the_gate_runs_each_topic() -> None:
+def test_the_campaign_runs_each_topic() -> None:
     commands = {f"benchmarks --tiny --only {topic}" for topic in MODULES}
     assert commands - set(ALL_COMMANDS) == set()
 
 
-def test_the_gate_runs_each_command() -> None:
+def test_the_campaign_runs_each_command() -> None:
     started = {command.split()[0] for command in ALL_COMMANDS}
     assert modules_with("ArgumentParser(") | modules_with("__main__ import main") == started
-
-
-@pytest.mark.parametrize("folder", COMMANDS)
-def test_the_commands_of_a_folder_have_a_test_in_a_part_that_sets_them_up(folder: str) -> None:
-    path = f"tests/{folder}/test_tiny_benchmarks.py"
-    assert f'each_command_of("{folder}")' in (ROOT / path).read_text("utf-8")
-    for is_on_temporal in (False, True):
-        assert "bench-setup" in PARTS[part_of(path, is_on_temporal=is_on_temporal)].servers
 
 
 @pytest.mark.process
