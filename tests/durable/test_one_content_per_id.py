@@ -25,9 +25,10 @@ from effactor import (
     free_wait_for_signal,
     program,
     pure,
+    zip_,
 )
 from effactor.durable import Durable
-from effactor.errors import RunStuck
+from effactor.errors import RunStuck, Unencodable
 from effactor.programs import Again
 from effactor.topics import Codec
 from effactor_interpreters.storage.values import Values, is_same_digest
@@ -276,6 +277,55 @@ async def test_a_replay_tells_the_methods_of_two_actors_apart(is_of_format_6: bo
         await engine.suspend(sending(Cart.clear()))
     async with engine.outsider(sending(Log.clear())) as changed:
         assert list(await changed.check()) == ([] if is_of_format_6 else ["r"])
+
+
+REPEATED = ["x" * (1 << 20)] * 20  # too large to compare
+
+
+@program
+def count_texts(texts: list[str], *, begins_with_group: bool = False) -> Do[int]:
+    step = free_call(abs, 1)
+    yield from zip_(step, step) if begins_with_group else step
+    return len(texts)
+
+
+async def test_a_call_that_is_too_large_to_compare_cannot_have_an_id() -> None:
+    async with ActorSystem() as system:
+        with pytest.raises(Unencodable, match=r"call of count_texts .* with its repetitions"):
+            await system.run_free(free_start(count_texts(REPEATED), id="count"))
+        assert await system.run_free(free_start(count_texts([]), id="count")) == "count"
+        assert await system.run_free(free_start(count_texts(REPEATED)))
+
+
+async def start_counting() -> str:
+    async with ActorSystem() as system:
+        return await system.run_free(free_start(count_texts(REPEATED), id="count"))
+
+
+@simulated
+async def test_a_step_of_format_6_still_starts_such_a_call() -> None:
+    engine = Engine("shop.db", {}, id="r")
+    main = as_main(free_call(start_counting))
+    async with engine.process(main) as durable:
+        with starting_in_format_6():
+            await durable.start(main(), id="r")
+        assert await durable.result("r") == "count"
+
+
+@pytest.mark.parametrize("begins_with_group", [False, True])
+@simulated
+async def test_only_format_6_runs_a_branch_that_is_too_large_to_compare(
+    begins_with_group: bool,
+) -> None:
+    engine = Engine("shop.db", {}, id="r")
+    large = count_texts(REPEATED, begins_with_group=begins_with_group)
+    main = as_main(zip_(large, count_texts([])))
+    async with engine.process(main) as durable:
+        with starting_in_format_6():
+            await durable.start(main(), id="old")
+        assert await durable.result("old") == (20, 0)
+        with pytest.raises(RunStuck, match=r"a concurrent program cannot start.* 16 MiB"):
+            await durable.run(main(), id="new")
 
 
 def test_a_digest_of_format_6_matches_the_digest_with_owners() -> None:

@@ -40,7 +40,7 @@ from effactor import (
     zip_,
 )
 from effactor.actors import OpenInbox, Tell, free_ask_stream
-from effactor.errors import Deadlock, MissingAnswer
+from effactor.errors import Deadlock, MissingAnswer, Unencodable
 from effactor.interpreters import dry_run, explore, simulate, step
 from effactor.programs import Again, Signal, acquire_release
 from effactor.streams import replies
@@ -258,6 +258,22 @@ async def test_a_message_with_an_id_enters_an_inbox_once(system) -> None:
 
     assert await system.run_free(job()) == ("d1", "d1")
     assert not dead(system)
+
+
+async def test_a_message_that_is_too_large_to_compare_cannot_have_an_id(system) -> None:
+    once = SendOptions(id="grant-1")
+    repeated = ["x" * (1 << 20)] * 20
+
+    @program
+    def job():
+        inbox = yield from free_inbox(list)
+        with pytest.raises(Unencodable, match="must be compared with its repetitions"):
+            yield from free_tell(inbox.ref, repeated, options=once)
+        yield from free_tell(inbox.ref, ["small"], options=once)
+        yield from free_tell(inbox.ref, repeated)
+        return len((yield from inbox.receive())), len((yield from inbox.receive()))
+
+    assert await system.run_free(job()) == (1, 20)
 
 
 def test_a_retry_does_not_send_a_new_inbox_under_its_old_key() -> None:

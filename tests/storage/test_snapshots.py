@@ -38,11 +38,26 @@ class Model(pydantic.BaseModel):
     _mood: str = "calm"
 
 
+class Sizes(pydantic.RootModel[list[int]]):
+    _mood: str = "calm"
+
+
+@dataclass(eq=False)
+class Tally:
+    count: int
+
+
+@dataclass
+class WithSharedDefault:
+    tally: Tally = field(init=False, default=Tally(0))
+
+
 def new_state():
     return {
         "lines": [Line([1]), Line([1])],
         "frozen": Frozen(1),
         "model": Model(),
+        "sizes": Sizes([1]),
         "number": 0.0,
         "price": Decimal("1.0"),
         "ordered": OrderedDict(a=1, b=1),
@@ -63,6 +78,8 @@ CHANGES = [
     lambda state: object.__setattr__(state["frozen"], "content", 2),
     lambda state: setattr(state["model"], "size", 1),
     lambda state: setattr(state["model"], "_mood", "angry"),
+    lambda state: state["sizes"].root.append(1),
+    lambda state: setattr(state["sizes"], "_mood", "angry"),
     lambda state: state.update(number=-0.0),
     lambda state: state.update(price=Decimal("1.00")),
     lambda state: state["ordered"].move_to_end("a"),
@@ -103,6 +120,21 @@ def test_a_part_with_hidden_state_has_no_snapshot_unless_it_is_shared():
     lock = threading.Lock()
     assert Values().snapshot(Line(lock)) is None
     assert Values(shared={"lock": lock}).snapshot(Line(lock)).matches(Line(lock))
+
+
+def test_a_shared_dict_counts_by_its_identity_and_not_by_its_content():
+    settings = {"size": 1}
+    snapshot = Values(shared={"settings": settings}).snapshot([settings])
+    assert not snapshot.matches([{"size": 1}])
+    settings["size"] = 2
+    assert snapshot.matches([settings])
+
+
+def test_a_snapshot_sees_a_change_of_a_default_that_only_the_class_has():
+    state = WithSharedDefault()
+    snapshot = Values().snapshot(state)
+    state.tally.count += 1
+    assert not snapshot.matches(state)
 
 
 def test_a_large_cache_in_an_argument_is_not_watched():

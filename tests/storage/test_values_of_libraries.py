@@ -326,3 +326,18 @@ class OwnOffset(tzinfo):
 def test_a_time_with_the_fixed_offset_of_another_library_is_stored() -> None:
     text = Values().dumps(datetime(2026, 1, 2, tzinfo=OwnOffset()))
     assert Values().loads(text).isoformat() == "2026-01-02T00:00:00+02:00"
+
+
+class Column(enum.StrEnum):
+    WIDTH = "width"
+
+
+class Extent(BaseModel):
+    width: int = 1
+    height: int = 1
+
+
+def test_a_model_that_could_not_be_read_back_is_refused_among_readable_ones() -> None:
+    unreadable = Extent().model_copy(update={Column.WIDTH: 2})
+    with pytest.raises(Unencodable, match="expected str, got Column"):
+        VALUES.dumps([Extent(), unreadable, Extent()])

@@ -12,7 +12,6 @@ from typing import TYPE_CHECKING
 from effactor._internal.fields import fields
 from effactor._internal.quoting import class_of, quoted
 from effactor.actors._methods import is_method_message, message_classes, name_of_message
-from effactor.topics._errors import Unencodable
 from effactor_interpreters.runtime.state.chosen_ids import used_id_error
 from effactor_interpreters.storage.values import is_same_digest
 from effactor_interpreters.storage.values.values import undecodable
@@ -40,13 +39,9 @@ def fingerprint_of(envelope: MessageEnvelope, values: Values) -> str:
             with_owners = values.has_methods(fields(message))
         elif own_methods:
             name = name_of_message(cls)
-    try:
-        digest = values.loose_digest(
-            message, with_owners=with_owners, refuses_too_large=envelope.is_id_chosen
-        )
-    except Unencodable as error:
-        reason = f"a message with an id must be compared with its repetitions, but {error.reason}"
-        raise values.unencodable(message, f"{reason}, or send it without an id") from None
+    digest = values.loose_digest(
+        message, with_owners=with_owners, refuses_too_large=envelope.is_id_chosen
+    )
     return f"{name} {digest}"
 
 

@@ -8,12 +8,14 @@ from typing import TYPE_CHECKING, Any, cast, final
 
 from effactor._internal.lazy_annotations import signature
 from effactor._internal.quoting import quoted
+from effactor._steps.scopes import current_scope
 from effactor.actors._errors import ActorStopped
 from effactor.programs._again import in_rounds
 from effactor.programs._exits import Died, FailedWith, Succeeded
 from effactor.programs._names import name_of
 from effactor.programs._runs import other_call_error
 from effactor.programs._structure import is_program
+from effactor.topics._errors import Unencodable, unencodable_as
 from effactor_interpreters.fibers.discarded_programs import unrun_result
 from effactor_interpreters.fibers.exception_notes import log_lost_error
 from effactor_interpreters.fibers.scopes import AmongHandlers
@@ -89,7 +91,16 @@ def _digest_of(system: System, call: Block[Any, Any, Any]) -> str:
         bound = signature(cast("Any", call.function).function).bind(*call.args, **call.kwargs)
         bound.apply_defaults()
         arguments = dict(bound.arguments)
-    return encoding_of(system).values.loose_digest([name_of(call), arguments], with_owners=True)
+    scope = current_scope.get()
+    is_of_format_6 = scope is not None and scope.work.is_of_format_6
+    name = name_of(call)
+    try:
+        return encoding_of(system).values.loose_digest(
+            [name, arguments], with_owners=True, refuses_too_large=not is_of_format_6
+        )
+    except Unencodable as error:
+        subject = f"free_start: the call of {name}"
+        raise unencodable_as(subject, subject, error.reason) from None
 
 
 def _begin(system: System, run_id: str, program: AnyProgram) -> None:

@@ -22,6 +22,7 @@ import sys
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any, Final
 
+from effactor._internal.attributes import members_of
 from effactor._internal.declared import NO_DEFAULT
 from effactor._internal.quoting import class_of
 from effactor_interpreters.storage.values.class_names import origin_of
@@ -91,6 +92,13 @@ def model_state(model: Any, layout: Layout) -> dict[str, object]:
     if model.__pydantic_private__ is not None:
         state["!private"] = model.__pydantic_private__
     return state
+
+
+def count_unused_slots(cls: Any) -> int:
+    """Count the slots of `BaseModel` that a `RootModel` hides behind None, and so never fills."""
+    members = members_of(cls)
+    names = ("__pydantic_extra__", "__pydantic_private__")
+    return sum(name in members and members[name] is None for name in names)
 
 
 def model_restorer(

@@ -103,7 +103,7 @@ def object_writer(
             for key, content in models.model_state(value, layout).items():
                 is_private = key == "!private"
                 state[key] = writer.write_part(content, f".<{key[1:]}>", is_hidden=is_private)
-                is_like_sample &= key == "!set" and are_fields(value.__pydantic_fields_set__)
+                is_like_sample &= key == "!set" and _are_texts(state[key])
         if has_own_repr:
             state["!repr"] = writer.write(quoted(value))
         written = {tag: state}
@@ -114,6 +114,11 @@ def object_writer(
         return written
 
     return write
+
+
+def _are_texts(data: Any) -> bool:
+    """Return whether *data* lists only plain strings. A `StrEnum` can name a model's field too."""
+    return set(map(type, data)) <= {str}
 
 
 def is_same_data(data: object, other: object) -> bool:

@@ -6,7 +6,8 @@ loops run in C. Usually a level still has the very same parts, and then we need 
 But `save_state` may also build new containers for each call, so we compare containers by content.
 
 A value that has only builtin types is pickled instead, which is quicker for these. The pickle is
-only hashed: never stored, and never loaded.
+only hashed: never stored, and never loaded. It cannot leave out a shared list or dict, so we do not
+pickle if there is one.
 
 Invariants:
 
@@ -48,6 +49,8 @@ from effactor_interpreters.storage.values.layouts import is_struct
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
+    from effactor._internal.quoting import SharedObjects
+
     Groups = dict[Any, list[Any]]
     # Takes some objects of one class, and adds their parts to its second argument. To the third it
     # adds whatever else tells such objects apart, such as their lengths.
@@ -58,6 +61,7 @@ _SAME_IF_EQUAL: Final = frozenset({str, int, bool, NoneType, bytes, date, timede
 # Equal values of these immutable types may differ, as 0.0 and -0.0 do, but then so do their reprs.
 _SAME_IF_SHOWN_ALIKE: Final = frozenset({float, Decimal, UUID, datetime, time, timezone, ZoneInfo})
 _STORED_BY_NAME: Final = (type, FunctionType, Enum)
+_PICKLED_CONTAINERS: Final = frozenset({list, tuple, set, frozenset, dict})
 _POINTER_SIZE: Final = struct.calcsize("P")
 
 
@@ -70,17 +74,18 @@ class Snapshot(Protocol):
 
 
 def snapshot_of(
-    value: object, shared_names: Mapping[int, str], max_parts: int = sys.maxsize
+    value: object, shared: SharedObjects, max_parts: int = sys.maxsize
 ) -> Snapshot | None:
     """Record the state of *value*, without that of its shared objects.
 
     Return None if we cannot see all of that state, or if it has more than *max_parts* parts.
     """
-    digest = _digest_of_builtins(value)
-    if digest is not None:
-        return _OfBuiltins(digest)
+    if _PICKLED_CONTAINERS.isdisjoint(map(type, shared.by_name.values())):
+        digest = _digest_of_builtins(value)
+        if digest is not None:
+            return _OfBuiltins(digest)
     try:
-        return _OfObjects(value, shared_names, max_parts)
+        return _OfObjects(value, shared.names_by_id, max_parts)
     except Exception:  # a part has hidden state, there are too many, or a property has raised
         return None
 
@@ -104,7 +109,7 @@ def _digest_of_builtins(value: object) -> bytes | None:
     buffer = BytesIO()
     try:
         _BuiltinsPickler(buffer, pickle.HIGHEST_PROTOCOL).dump(value)
-    except pickle.PicklingError, RecursionError:
+    except Exception:  # a part is no builtin, is nested too deeply, or a thread is changing it
         return None
     return blake2b(buffer.getvalue(), digest_size=16).digest()
 
@@ -270,13 +275,13 @@ def _entries_and_factory(mappings: list[Any], parts: list[object], outline: list
 
 def _attributes_lister(cls: Any) -> ListParts:
     members = members_of(cls)
-    # A field may be a descriptor, which can keep its value anywhere.
-    described = [
+    # A field's value may come from the class: from a descriptor, or from a mutable default.
+    in_class = [
         field.name
         for field in declared_fields(cls) or ()
-        if hasattr(class_of(members.get(field.name)), "__get__") and tuple not in cls.__mro__
+        if not _is_leaf(class_of(members.get(field.name))) and tuple not in cls.__mro__
     ]
-    names = list(dict.fromkeys([*slots_of(cls), *described]))
+    names = list(dict.fromkeys([*slots_of(cls), *in_class]))
     if issubclass(cls, BaseException):
         names += ["args", "__cause__"]
     base = builtin_base(cls)
@@ -308,4 +313,5 @@ def _has_only_visible_state(cls: Any) -> bool:
     # `native_base` misses a C type that has no constructor, and a subclass may hide a slot. The
     # size of an instance gives both away.
     own_slots = [slot for slot in slots_of(cls).values() if slot.__objclass__ not in native.__mro__]
-    return bool(cls.__basicsize__ <= native.__basicsize__ + len(own_slots) * _POINTER_SIZE)
+    slot_count = len(own_slots) + models.count_unused_slots(cls)
+    return bool(cls.__basicsize__ <= native.__basicsize__ + slot_count * _POINTER_SIZE)
