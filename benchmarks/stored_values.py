@@ -17,7 +17,7 @@ from typing import Any, Final
 
 import pydantic
 
-from benchmarks.measuring import MICRO, Case, Effort, Row, compare, overhead
+from benchmarks.measuring import MICRO, TIME_MARGIN, Case, Effort, Row, at_most, compare, overhead
 from effactor import Actor, ActorSystem, Do, actormethod, free_call, program
 from effactor.durable import Durable
 from effactor.stream_agents import App, StreamT
@@ -29,6 +29,28 @@ LINES: Final = 1_000
 LARGE_OPERATIONS: Final = 10
 SMALL_OPERATIONS: Final = 100
 TABLE_KEYS: Final = 10
+
+TIMES_JSON: Final = {
+    "an actor changes dataclasses": 7.5,
+    "an actor only reads dataclasses": 1.3,
+    "a step returns dataclasses": 7.0,
+    "a step is passed dataclasses": 8.4,
+    "an actor changes models": 13,
+    "an actor only reads models": 2.6,
+    "a step returns models": 9.7,
+    "a step is passed models": 8.8,
+    "a codec encodes dataclasses": 0.54,
+    "an agent changes dataclasses in a table": 2.1,
+}
+"""The baselines of the large values, as multiples of the time that `json` takes."""
+MICROSECONDS: Final = {
+    "an actor changes one dataclass": 1_600,
+    "an actor only reads one dataclass": 920,
+    "a step returns one dataclass": 1_600,
+    "a step is passed one dataclass": 1_600,
+    "a codec encodes one dataclass": 3.4,
+}
+"""The baselines of the small values."""
 
 
 @dataclass
@@ -132,10 +154,15 @@ async def rows(effort: Effort) -> list[Row]:
             _encoding("one dataclass", 100 * many),
         ]
         times = await compare(effort, bare, *large, *small)
-    return [
-        *(overhead(TOPIC, case.name, times, case.name, bare.name) for case in large),
-        *(Row(TOPIC, case.name, times.seconds(case.name) * MICRO, "us", "") for case in small),
+    large_rows = [
+        overhead(TOPIC, name, times, name, bare.name, baseline)
+        for name, baseline in TIMES_JSON.items()
     ]
+    small_rows = [
+        Row(TOPIC, name, times.seconds(name) * MICRO, "us", "", at_most(baseline, TIME_MARGIN))
+        for name, baseline in MICROSECONDS.items()
+    ]
+    return large_rows + small_rows
 
 
 async def _stored(system: ActorSystem, durable: Durable, sample: str, times: int) -> list[Case]:
