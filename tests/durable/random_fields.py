@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-import sys
 from dataclasses import dataclass, replace
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
-from class_versions import MODULE, deployed
+from class_versions import MODULE, deployed, deployed_module
 from hypothesis import strategies as st
 
 if TYPE_CHECKING:
@@ -78,13 +77,13 @@ def in_version(version: FieldEdits) -> AbstractContextManager[Any]:
 
 def new_parcel(owner: str, *, weight: int, has_note: bool) -> object:
     """Return a parcel of the version that is deployed."""
-    depot = sys.modules[MODULE]
+    depot = deployed_module()
     values = {"owner": owner, "weight": weight * depot.SCALE, "note": "fragile" * has_note}
     return depot.Parcel(**{name: values.get(meaning, "") for meaning, name in depot.NAMES.items()})
 
 
 def meaning_of(parcel: object) -> str:
     """Return a text for a parcel that is the same in all versions."""
-    depot = sys.modules[MODULE]
+    depot = deployed_module()
     weight = getattr(parcel, depot.NAMES["weight"]) / depot.SCALE
     return f"{weight} kg for {getattr(parcel, depot.NAMES['owner'])}"

@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 import asyncio
-import sys
 from contextlib import asynccontextmanager, closing
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from class_versions import MODULE, NEW_ORDER, OLD_ORDER, RENAMES, deployed
+from class_versions import NEW_ORDER, OLD_ORDER, RENAMES, deployed, deployed_module
 from durable.every_engine import on_engines
 from lives import SERVICE, Engine, ticking
 
@@ -38,7 +37,7 @@ RENAMED_ORDER = OLD_ORDER.replace("owner", "buyer")
 
 
 def order_class() -> Any:
-    return sys.modules[MODULE].Order
+    return deployed_module().Order
 
 
 def load() -> object:

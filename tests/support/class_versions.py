@@ -36,6 +36,13 @@ def deployed(source: str) -> Generator[Any]:
             sys.modules[MODULE] = earlier
 
 
+def deployed_module() -> Any:
+    """Return the version of the module `depot` that is deployed."""
+    # A crash sweep and a worker on Temporal search all that a program's code names. With the name
+    # `sys.modules`, that is each test of the session, and takes many seconds.
+    return vars(sys)["modules"][MODULE]
+
+
 def in_cents(old: Any) -> dict[str, int]:
     return {"cents": 100 * old["euros"]}
 
