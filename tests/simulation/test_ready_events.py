@@ -12,7 +12,7 @@ from effort import SEED, scaled
 from simulation.generated import generated
 from simulation.runtime import campaign
 
-from effactor import Actor, actormethod, free_ask, free_tell, gather, program
+from effactor import Actor, MemoryMailbox, actormethod, free_ask, free_tell, gather, program, race
 from effactor.faults import Faults
 from effactor.interpreters import explore
 from effactor_interpreters.simulation.choices.conditions import Conditions
@@ -37,17 +37,26 @@ def found_by_walk(under_way):
     return sorted(found, key=lambda event: event.order)
 
 
+def are_takings_right(under_way):
+    return all(
+        cell not in under_way._unstashed
+        and [each.item for each in kept] == [each.item for each in under_way.takings_of(cell, None)]
+        for cell, kept in under_way.kept.takings.items()
+    )
+
+
 @pytest.fixture
 def agreements(monkeypatch):
     """Counts the steps at which the kept events were right (True) and wrong (False)."""
     counts = Counter()
     ready = EventsInFlight.ready
 
-    def compared(self, held):
-        events = ready(self, held)
+    def compared(self, faults):
+        events = ready(self, faults)
         turns = running_world().turns
         firsts = sorted((line[0] for line in turns.lines.values()), key=lambda turn: turn.order[1])
         counts[self.kept.events == found_by_walk(self) and turns.firsts == firsts] += 1
+        counts[faults is not None or are_takings_right(self)] += 1
         return events
 
     monkeypatch.setattr(EventsInFlight, "ready", compared)
@@ -99,9 +108,9 @@ def branching(shop):
     return gather([telling(shop), asking(shop)])
 
 
-def crowd(workflow, size):
+def crowd(workflow, size, mailbox=None):
     def scenario(sim):
-        shops = [sim.spawn(Shop) for _ in range(size // 5)]
+        shops = [sim.spawn(Shop, mailbox=mailbox) for _ in range(size // 5)]
         sim.run_all([workflow(shops[number % len(shops)]) for number in range(size)])
 
     return scenario
@@ -120,6 +129,35 @@ def test_no_notice_is_missing_if_tasks_give_up_their_asks(agreements):
         await asyncio.gather(*map(client, [1, 0.005, 0.01, 0.015, 0.02]))
 
     assert explore(scenario, 20).ok
+    assert set(agreements) == {True}
+
+
+MAILBOXES = [
+    None,
+    MemoryMailbox(1),
+    MemoryMailbox(2, overflow="drop_oldest"),
+    MemoryMailbox(2, order="priority"),
+]
+
+
+@pytest.mark.search
+@pytest.mark.parametrize("mailbox", MAILBOXES, ids=["plain", "block", "drop", "priority"])
+@pytest.mark.parametrize("conditions", [{}, {"delivery": "network"}], ids=str)
+def test_no_notice_is_missing_if_an_ask_ends_before_its_idle_actor_takes_it(
+    agreements, mailbox, conditions
+):
+    @program
+    def impatient(shop):
+        yield from race(asking(shop), asking(shop), asking(shop)).attempt()
+
+    async def scenario(sim):
+        shop = await sim.system.spawn(Shop, mailbox=mailbox)
+        asks = [asyncio.create_task(shop.ask(Shop.count())) for _ in range(3)]
+        await asyncio.sleep(0)
+        asks[0].cancel()
+        await asyncio.gather(*asks, sim.system.run_free(impatient(shop)), return_exceptions=True)
+
+    assert explore(scenario, 12, **conditions).ok
     assert set(agreements) == {True}
 
 
@@ -155,7 +193,12 @@ def calls_of_a_step(scenario):
 
 
 @pytest.mark.search
-@pytest.mark.parametrize("workflow", [asking, telling])
-def test_a_step_among_150_programs_takes_hardly_more_calls_than_among_15(workflow):
-    calls_of_a_step(crowd(workflow, 5))  # imports modules
-    assert calls_of_a_step(crowd(workflow, 150)) < 1.3 * calls_of_a_step(crowd(workflow, 15))
+@pytest.mark.parametrize(
+    ("workflow", "mailbox"),
+    [(asking, None), (telling, None), (asking, MemoryMailbox(100))],
+    ids=["asks", "tells", "inboxes"],
+)
+def test_a_step_among_150_programs_takes_hardly_more_calls_than_among_15(workflow, mailbox):
+    calls_of_a_step(crowd(workflow, 5, mailbox))  # imports modules
+    few = calls_of_a_step(crowd(workflow, 15, mailbox))
+    assert calls_of_a_step(crowd(workflow, 150, mailbox)) < 1.3 * few

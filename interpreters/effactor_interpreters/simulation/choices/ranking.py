@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 FEW_OPTIONS: Final = 6
 """With at most this many options, it is quicker to rank them again than to keep their ranks."""
 
-_KEPT_KINDS: Final = frozenset((MessageArrival, Return, Beginning, Turn, Arrival))
+KEPT_KINDS: Final = frozenset((MessageArrival, Return, Beginning, Turn, Arrival))
 """The events that can be many, and that are the same objects each time that they are offered."""
 
 
@@ -47,7 +47,7 @@ class RankedOptions[Rank: (float, tuple[Any, ...])]:
 
     def keep(self, event: SimulatedEvent, rank: Rank) -> None:
         """Remember the rank of an unranked option, if it is of a kind that is worth it."""
-        if type(event) not in _KEPT_KINDS:
+        if type(event) not in KEPT_KINDS:
             return
         self._ranks[event] = rank
         events = self._events.get(rank)

@@ -3,12 +3,13 @@
 A step changes only a few of them, so we keep their list from step to step, and update it when we
 are notified of a change:
 
-* `EventsInFlight` reports each change of a queue.
+* `EventsInFlight` reports each change of a queue, and `MessageDelivery` each change of an inbox.
 * The runtime reports each actor that becomes busy or idle; see `System.on_turn_change`.
 * The reply object of a program, handler or task reports that its wait has ended; see `on_done`.
 
 Whatever sends no notice is examined before each step: a pool, an actor with unstashed messages, the
-notice of an actor's death, and any other kind of reply object.
+notice of an actor's death, any other kind of reply object, and an inbox that a user has written or
+that a fault may change.
 
 Invariant: after `update`, `events` is what a walk over all pending events would find. A forgotten
 notice would lose orders in silence, so `test_ready_events.py` compares the two at every step.
@@ -21,7 +22,12 @@ from operator import attrgetter
 from typing import TYPE_CHECKING, Any, Final
 
 from effactor_interpreters.runtime.state.system_messages import DeathNotice, SystemMessage
-from effactor_interpreters.simulation.events.events import MessageArrival, ReplyProxy, Return
+from effactor_interpreters.simulation.events.events import (
+    MessageArrival,
+    ReplyProxy,
+    Return,
+    TakingFromInbox,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Container
@@ -72,14 +78,17 @@ class ReadyEvents:
     Attributes:
         events: The ready events, in the default order.
         unordered: The replies and program starts, oldest first.
+        takings: For some actors with an inbox, what they can take from it. Each entry is dropped
+            when its actor changes.
         changed_lines: The channels whose queues have changed since the last `update`.
-        changed_cells: The actors that may have become busy or idle, or have stopped, since then.
+        changed_cells: The actors whose state or inbox may have changed since then.
         on_line_change: If set, it is called with the first message of each queue that has changed.
     """
 
     def __init__(self, queues: MessageQueues, unstashed: Container[Cell]) -> None:
         self.events: list[SimulatedEvent] = []
         self.unordered: dict[SimulatedEvent, None] = {}
+        self.takings: dict[Cell, list[TakingFromInbox]] = {}
         self.changed_lines: set[Channel] = set()
         self.changed_cells: set[Any] = set()
         self.on_line_change: Callable[[SimulatedEvent], object] | None = None
@@ -105,6 +114,9 @@ class ReadyEvents:
         if self.changed_cells:
             if self._queues.lines or self._conditions:
                 self._update_cells()
+            if self.takings:
+                for cell in self.changed_cells:
+                    self.forget_takings(cell)
             self.changed_cells.clear()
         if self.changed_lines:
             channels = self.changed_lines
@@ -122,8 +134,8 @@ class ReadyEvents:
             self._unwatched_replies[event] = None
             # An ask that is answered while it still waits in a queue will not be delivered.
             ask = self._watched.get(id(event.reply))
-            if type(ask) is MessageArrival:
-                self.changed_lines.add(ask.channel)
+            if isinstance(ask, MessageArrival):
+                self._on_ask_ended(ask)
 
     def remove_unordered(self, event: SimulatedEvent) -> None:
         """Remove a reply or the start of a program."""
@@ -202,6 +214,20 @@ class ReadyEvents:
         # A message that has moved to another queue may be there twice until `update` is through.
         del events[0 if events[0] is event else bisect_left(events, event.order, key=DEFAULT_ORDER)]
 
+    # ------------------------------------------------------------ inboxes
+
+    def keep_takings(self, cell: Cell, events: list[TakingFromInbox]) -> None:
+        """Keep what an actor can take from its inbox, if we would be notified of each change."""
+        self.takings[cell] = events
+        if not all(event.item is not None and self._watch_message(event) for event in events):
+            self.forget_takings(cell)
+
+    def forget_takings(self, cell: Cell) -> None:
+        """Have the actor's inbox examined again."""
+        for event in self.takings.pop(cell, ()):
+            if type(event.reply) is ReplyProxy:
+                self._unwatch(event, event.reply.asked)
+
     # ------------------------------------------------------------ waits that end
 
     def _watch_message(self, event: MessageArrival) -> bool:
@@ -227,7 +253,13 @@ class ReadyEvents:
 
     def _on_wait_ended(self, reply: object) -> None:
         event = self._watched.get(id(reply))
-        if type(event) is MessageArrival:
-            self.changed_lines.add(event.channel)
+        if isinstance(event, MessageArrival):
+            self._on_ask_ended(event)
         elif event is not None:
             self.remove_unordered(event)
+
+    def _on_ask_ended(self, ask: MessageArrival) -> None:
+        if type(ask) is TakingFromInbox:
+            self.changed_cells.add(ask.cell)
+        else:
+            self.changed_lines.add(ask.channel)

@@ -19,7 +19,7 @@ from math import inf
 from operator import attrgetter
 from typing import TYPE_CHECKING, Final, override
 
-from effactor_interpreters.simulation.choices.ranking import FEW_OPTIONS, RankedOptions
+from effactor_interpreters.simulation.choices.ranking import FEW_OPTIONS, KEPT_KINDS, RankedOptions
 from effactor_interpreters.simulation.events.events import (
     SCENARIO,
     Arrival,
@@ -73,11 +73,12 @@ class Priorities:
             self._ranked.clear()
             self._early = 0
         unranked = self._ranked.unranked(options)
-        ranks, lasting = self._rank(unranked)
-        _, best = self._ranked.lowest(options, unranked, ranks)
+        lasting = self._lasting(unranked) if len(options) > FEW_OPTIONS else ()
+        _, best = self._ranked.lowest(options, unranked, self._ranks_of(unranked))
         chosen = options[best]
-        if len(options) > FEW_OPTIONS:
-            self._keep(lasting)
+        for event in lasting:
+            self._ranked.keep(event, inf if event.is_variant else -drawn[event.key])
+            self._ranked_by_target.setdefault(event.target, set()).add(event)
         del drawn[chosen.key]
         self._ranked.forget(chosen)
         if type(chosen) is Arrival:
@@ -96,32 +97,20 @@ class Priorities:
             self._forget_racers(chosen, options, unranked)
         return best
 
-    def _rank(self, events: Sequence[SimulatedEvent]) -> tuple[list[float], list[SimulatedEvent]]:
-        """Return the ranks of *events*, and the events whose ranks have lasted or will last."""
+    def _lasting(self, events: Sequence[SimulatedEvent]) -> list[SimulatedEvent]:
+        """Return the events whose ranks are worth keeping: they have lasted, or will last."""
         drawn = self._drawn
-        ranks: list[float] = []
-        lasting: list[SimulatedEvent] = []
-        for event in events:
-            if event.is_variant:
-                # Skip an event's variants, such as the arrival of half a packet. If each variant
-                # drew its own priority, a packet would have several chances to win, and would
-                # hardly ever be delayed.
-                ranks.append(inf)
-                lasting.append(event)
-                continue
-            key = event.key
-            if key in drawn:
-                lasting.append(event)
-            else:
-                drawn[key] = self.uniform()
-            ranks.append(-drawn[key])
-        return ranks, lasting
+        return [e for e in events if type(e) in KEPT_KINDS and (e.key in drawn or e.is_variant)]
 
-    def _keep(self, events: Sequence[SimulatedEvent]) -> None:
+    def _ranks_of(self, events: Sequence[SimulatedEvent]) -> list[float]:
+        drawn = self._drawn
         for event in events:
-            self._ranked.keep(event, inf if event.is_variant else -self._drawn[event.key])
-            if event in self._ranked:
-                self._ranked_by_target.setdefault(event.target, set()).add(event)
+            # Skip an event's variants, such as the arrival of half a packet. If each variant drew
+            # its own priority, a packet would have several chances to win, and would hardly ever
+            # be delayed.
+            if event.key not in drawn and not event.is_variant:
+                drawn[event.key] = self.uniform()
+        return [-drawn[event.key] if event.key in drawn else inf for event in events]
 
     def _forget_racers(
         self,
