@@ -37,3 +37,23 @@ def test_a_deadlock_names_the_holder_of_a_permit():
 def test_the_sweep_knows_that_an_error_in_the_use_leads_to_a_cleanup():
     fiber = SimpleNamespace(frames=(RELEASE, (pure, 1, 1), None), parent=None)
     assert has_cleanup_around(fiber)
+
+
+@pytest.mark.parametrize(("nodes_before", "calls"), list(enumerate([1023] * 3 + [1022] * 5)))
+def test_brackets_run_out_of_fuel_where_they_did_in_the_first_release(nodes_before, calls):
+    """Otherwise a durable run that it has begun could replay its branches in another order."""
+    log = []
+
+    def call(_resource):
+        log.append("call")
+        return pure(None)
+
+    @program
+    def busy():
+        for _ in range(nodes_before):
+            yield from pure(None)
+        for _ in range(600):
+            yield from bracket(pure(1), call, call)
+
+    _ = simulate(gather([busy(), pure("other").map(log.append)])).value
+    assert log.index("other") == calls
