@@ -207,6 +207,13 @@ def adopt(*, as_json: bool) -> None:
     deployments = _deployments.read()
     if not deployments.has_owners_table:
         raise WrongInput(_NOT_MIGRATED)
+    if deployments.migrated and deployments.own not in deployments.migrated:
+        # The runs would continue without the rows that their `@atomic` steps have written.
+        raise WrongInput(
+            f"the schema {quoted(deployments.own)} has no tables of this project, but "
+            f"{quoted(deployments.migrated[0])} has; if the deployment has moved, move its tables "
+            "first, and otherwise give it its own database"
+        )
     if deployments.owner not in {None, deployments.own}:
         run_on_database(_project.address_of_runs(), refuse_living_workers)
     _deployments.set_owner(deployments.own)

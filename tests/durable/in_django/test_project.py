@@ -585,6 +585,7 @@ def test_a_second_deployment_with_another_search_path_is_refused(
     refusal = project.run("django", "migrate", status=1)
     assert "belong to the deployment in the schema 'production'" in refusal
     assert sql("SELECT to_regclass('staging.effactor_transactions')") == [""]
+    assert "move its tables first" in project.effactor("runs", "adopt", status=2)
 
     # Commit 0cfd336ad has let both deployments migrate, and has saved no owner.
     for table in ("django_migrations", "effactor_transactions"):
