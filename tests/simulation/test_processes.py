@@ -10,7 +10,7 @@ import subprocess
 import sys
 import threading
 import warnings
-from contextlib import closing
+from contextlib import closing, suppress
 from enum import StrEnum
 
 import pytest
@@ -20,6 +20,8 @@ from effactor import Actor, actormethod, free_ask, free_call, gather, pure
 from effactor.errors import NonDeterminism
 from effactor.faults import Faults
 from effactor.interpreters import explore, replay
+from effactor_interpreters.simulation.sandbox.guard import outside_simulation
+from effactor_interpreters.simulation.strategies.deviations import Deviations
 
 pytestmark = pytest.mark.process
 
@@ -151,6 +153,52 @@ def test_a_failure_that_only_a_helper_has_is_no_pass():
     assert isinstance(verdict.failure.error, NonDeterminism)
     assert "ZeroDivisionError" in str(verdict.failure.error)
     assert "share a file" in str(verdict)
+
+
+def test_a_failure_that_the_helpers_have_caused_here_is_not_blamed_on_the_order(earlier_children):
+    helpers = set()
+
+    def note_helpers(runs, _steps):
+        if runs == 3:
+            helpers.update(children() - earlier_children)
+
+    def scenario(sim):
+        arrivals(sim)
+        for helper in helpers:  # the set stays empty in the helpers
+            with suppress(ProcessLookupError), outside_simulation():
+                os.kill(helper, 0)
+                raise FileExistsError
+
+    verdict = explore(scenario, 20, strategy="random", processes=2, progress=note_helpers)
+    assert isinstance(verdict.failure.error, NonDeterminism)
+    assert "FileExistsError" in str(verdict.failure.error)
+
+
+def test_the_first_process_makes_the_systematic_runs_of_the_whole_portfolio(monkeypatch, tmp_path):
+    propose = Deviations.propose
+
+    def proposers(processes):
+        file = tmp_path / str(processes)
+
+        def noting(self):
+            with file.open("a") as lines:
+                lines.write(f"{getpid()}\n")
+            return propose(self)
+
+        monkeypatch.setattr(Deviations, "propose", noting)
+        assert explore(arrivals, 110, processes=processes).ok
+        return file.read_text().split()
+
+    alone = proposers(1)
+    shared = proposers(3)
+    assert len(shared) >= 0.75 * len(alone)
+    assert set(shared) == {str(getpid())}
+
+
+def test_a_helper_may_append_to_a_log_that_its_parent_has_opened(tmp_path):
+    with (tmp_path / "log").open("ab", buffering=0) as log:
+        scenario = in_helpers(lambda _: log.write(b"line\n"))
+        assert explore(scenario, 20, strategy="random", processes=2).ok
 
 
 def test_a_helper_audits_its_runs():
