@@ -31,14 +31,12 @@ from effactor._internal.subclasses import as_builtin_value
 from effactor.actors._run_inbox import INBOX_REFUSAL, RunInbox
 from effactor.programs._exits import FailedWith, Succeeded
 from effactor.programs._program import Program
-from effactor.topics._renames import RefusedChange
 from effactor_interpreters.storage.django_databases import (
     is_lazy_text,
     is_model_or_queryset,
     unless_django_app,
 )
 from effactor_interpreters.storage.values import models
-from effactor_interpreters.storage.values.class_names import origin_of
 from effactor_interpreters.storage.values.exceptions import ExceptionWriter
 from effactor_interpreters.storage.values.forms import FORMS, form_of
 from effactor_interpreters.storage.values.layouts import Layout, constant_defaults, layout_of
@@ -244,16 +242,7 @@ class ValueWriter:
             return _checking(ValueWriter._write_without_layout)
         if issubclass(cls, BaseException):
             return _checking(lambda writer, error: ExceptionWriter(error, layout, writer).write())
-        write = _object_writer(self.reader, cls, self._key_of(cls))
-        return _checking(write) if self._has_former_fields(cls) else write
-
-    def _has_former_fields(self, cls: Any) -> bool:
-        """Return whether decoding may give a field of *cls* to a function in `renames=`."""
-        renames = self.vocabulary.classes.renames
-        try:
-            return bool(renames.fields) and renames.changes_of(origin_of(cls)) is not None
-        except RefusedChange:  # decoding reports it
-            return True
+        return _object_writer(self.reader, cls, self._key_of(cls))
 
     def _checked(self, write: Write, value: object) -> object:
         """Encode *value* with *write*, and let `is_readable` decode all of its data."""
