@@ -23,7 +23,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
 from threading import get_ident
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, cast
 
 from effactor._internal.arguments import Duration
 from effactor._steps.scopes import get_current_scope
@@ -43,21 +43,21 @@ from effactor_interpreters.runtime.state.envelope import (
     MessageEnvelope,
     attributed_to_message,
 )
-from effactor_interpreters.runtime.state.held_sends import try_hold
+from effactor_interpreters.runtime.state.held_sends import HELD_SENDS, try_hold
 from effactor_interpreters.runtime.state.loop_checks import check_not_forked
 from effactor_interpreters.runtime.state.mailbox import why_stopped
 from effactor_interpreters.runtime.state.replies import outcome
 from effactor_interpreters.runtime.state.runs import acting_as
+from effactor_interpreters.runtime.state.thread_run import could_be_in_run
 from effactor_interpreters.runtime.state.thread_turn import turn_of_thread
 from effactor_interpreters.runtime.turns.current_task import running_loop
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor.actors._envelope import SendOptions
+    from effactor.actors._envelope import MessageKind, SendOptions
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.mailbox import MessageQueue
-    from effactor_interpreters.runtime.state.thread_run import ThreadRun
 
 _LOOP_CLOSED: Final = "cannot be reached: the event loop of its system is closed"
 
@@ -72,6 +72,8 @@ def tell_from_thread(cell: Cell, message: object, options: SendOptions | None = 
         MailboxFull: If we would have to wait for room on the thread of that event loop.
         Deadlock: If the receiver waits for the calling thread.
     """
+    if options is None and _try_append(cell, message, "tell"):
+        return
     system = cell.system
     check_not_forked(system, "tell_threadsafe")
     if try_hold(cell, message, options):
@@ -79,9 +81,6 @@ def tell_from_thread(cell: Cell, message: object, options: SendOptions | None = 
     if system.is_closed and not system.loop.is_closed():
         # Record the dead letter here. If the process exits, the event loop may never run again.
         system.dead_letter(message, cell.full_path, why_stopped(cell), NOBODY)
-        return
-    run = _run_to_append_to(cell) if options is None else None
-    if run is not None and _try_append(run, message, None):
         return
     queue = cell.queue
     capacity = None if queue is None else queue.blocking_capacity
@@ -97,36 +96,35 @@ def tell_from_thread(cell: Cell, message: object, options: SendOptions | None = 
 
 def try_ask_directly(cell: Cell, message: object) -> DirectReply | None:
     """Append an ask without a timeout to the actor's run. Return None if nothing was sent."""
-    run = _run_to_append_to(cell)
-    if run is None:
-        return None
-    reply = DirectReply(cell, message)
-    return reply if _try_append(run, message, reply) else None
+    appended = _try_append(cell, message, "ask")
+    return None if isinstance(appended, bool) else appended
 
 
-def _run_to_append_to(cell: Cell) -> ThreadRun | None:
-    """Return the actor's run, unless this thread's message needs the event loop."""
+def _try_append(cell: Cell, message: object, kind: MessageKind) -> DirectReply | bool:
+    """Append a message to the actor's run. Return False if it needs the event loop.
+
+    Otherwise return the future of an ask, or True for a tell.
+    """
     queue = cell.queue
     if queue is None or (run := queue.run) is None or queue.on_their_way:
-        return None
+        return False
     system = cell.system
-    if system.traced or system.closing or get_ident() == system.thread or system.loop.is_closed():
-        return None
-    # In these cases the sender's work may give the message an id or a cause. See `new_envelope`.
-    is_part_of_step = get_current_scope() is not None or unstored_work.get() is not None
-    if is_part_of_step or system.inheritable_state_count or ACTS_FOR.get() is not None:
-        return None
-    return run
-
-
-def _try_append(run: ThreadRun, message: object, reply: DirectReply | None) -> bool:
-    cell = run.cell
-    envelope = MessageEnvelope(cell, message, "tell" if reply is None else "ask", None, None, None)
-    envelope.reply = reply
+    if system.traced or system.closing or system.is_forked:
+        return False
+    if get_ident() == system.thread or system.loop.is_closed():
+        return False
+    # In these cases the sender's work may hold the message back, or give it an id or a cause. See
+    # `try_hold` and `new_envelope`.
+    if get_current_scope() is not None or unstored_work.get() is not None:
+        return False
+    if system.inheritable_state_count or ACTS_FOR.get() is not None or HELD_SENDS.get() is not None:
+        return False
+    envelope = MessageEnvelope(cell, message, kind, None, None, None)
+    reply = envelope.reply = DirectReply(cell, message) if kind == "ask" else None
     turn = turn_of_thread()
-    if turn is not None and turn.cell.system is cell.system:
+    if turn is not None and turn.cell.system is system:
         envelope.attribute_to(turn.cell, turn.envelope)
-    return envelope.is_simple and run.try_append(envelope)
+    return envelope.is_simple and run.try_append(envelope) and (reply or True)
 
 
 def _wait_for_room(
@@ -365,6 +363,34 @@ class _AskFromThread:
         """Fail the waiting thread's future if the loop closed before the reply arrived."""
         if not self.future_for_thread.done():
             self._fail(self._loop_closed_error())
+
+
+def _unwrapped(callback: object) -> object:
+    is_wrapped = isinstance(callback, partial) and callback.func is _call_as
+    return cast("partial[None]", callback).args[-1] if is_wrapped else cast("object", callback)
+
+
+def is_message(callback: object) -> bool:
+    """Return whether a callback of the event loop sends a thread's message."""
+    kinds = _TellFromThread | _BlockingTellFromThread | _AskFromThread
+    return isinstance(_unwrapped(callback), kinds)
+
+
+def could_skip_loop(callback: object) -> bool:
+    """Return whether a callback sends a message that its thread could have appended to a run."""
+    send = _unwrapped(callback)
+    if not isinstance(send, _TellFromThread | _AskFromThread) or send._options is not None:
+        return False
+    is_ask = isinstance(send, _AskFromThread)
+    if is_ask and send.future_for_thread.wait_on_loop is None:
+        return False  # it has a timeout
+    return could_be_in_run(send._cell, send._message)
+
+
+def is_awaited_by_thread(reply: object) -> bool:
+    """Return whether *reply* is the future of an ask for which `could_skip_loop` is true."""
+    callbacks: list[tuple[object, object]] = getattr(reply, "_callbacks", None) or []
+    return any(could_skip_loop(getattr(each, "__self__", None)) for each, _context in callbacks)
 
 
 def _forward_cancellation(

@@ -97,7 +97,7 @@ class Dispatcher:
         """Run a handler in a thread, and return what it returns."""
         turn = ThreadTurn(cell, envelope)
         try:
-            return await self._serve(turn, turn.run, partial(handler, cell.actor, message))
+            return await self._serve(turn, turn.run, handler, cell.actor, message)
         except NoGuardHolds:
             raise envelope.unhandled(cell) from None
 

@@ -17,7 +17,8 @@ Invariants:
 
 * During a run the actor is suspended, so the event loop takes no message.
 * While a run is open, the mailbox grows only at its end. Whoever does more calls `close` first.
-  Each urgent stop does, so the handler that it meets is handed back.
+  Each urgent stop does, so the handler that it meets is handed back. After `close`, no thread
+  touches the mailbox.
 * A message that has left the mailbox is finished by the thread or handed back, and never both.
 * The thread does not take a message in the step of the event loop that has sent it. That step may
   still cancel the message or stop the actor, and in a simulation it always could.
@@ -25,6 +26,7 @@ Invariants:
   loop. `from_threads.py` sees to that, and ends the run if a cancellation is on that way.
 * A sending thread takes no lock. A signal handler could interrupt it, and wait for a shutdown.
 * A simulation has no runs. It chooses when each message begins, so it also tries "at once".
+  Its `ThreadCallbacks` tries the orders in which a run passes a callback of the event loop.
 
 Rejected:
 
@@ -68,7 +70,7 @@ end would cost them one more trip to the event loop.
 def may_have_run(cell: Cell) -> bool:
     """Return whether the actor has a thread of its own, and nothing needs the event loop."""
     queue = cell.queue
-    if queue is None or not queue.has_own_thread:
+    if queue is None or queue.inbox is not None or cell.extras.own_thread is None:
         return False
     settings = queue.configuration
     system = cell.system
@@ -82,6 +84,12 @@ def may_have_run(cell: Cell) -> bool:
         # Nobody shuts a private system down, and at its end a waiting thread would count as work.
         or system.is_private
     )
+
+
+def could_be_in_run(cell: Cell, message: object) -> bool:
+    """Return whether a run could handle *message*. The simulator asks this."""
+    kind = type(message)
+    return may_have_run(cell) and cell.behavior.resolve(kind) and kind in cell.behavior.plain
 
 
 def handler_in_run(cell: Cell, item: object) -> Callable[..., Any] | None:
@@ -118,6 +126,7 @@ class ThreadRun(ThreadTurn):
         # Guards `_items` and `envelope`. A `__del__` may send a message while its thread has it.
         self._lock = RLock()
         self._is_open = True
+        self._has_collected_all = False
         self._held_back: object = None  # the first item from the event loop's current step
         self._is_asleep = False
         self._wake_ups: SimpleQueue[None] = SimpleQueue()
@@ -132,7 +141,8 @@ class ThreadRun(ThreadTurn):
             return False
         self.appended.append(envelope)
         if self._is_open:  # so `close` has yet to collect the message
-            self._wake_thread()
+            if self._is_asleep:
+                self._wake_thread()
             return True
         try:
             self.appended.remove(envelope)
@@ -173,9 +183,12 @@ class ThreadRun(ThreadTurn):
         with self._lock:
             self._is_open = False
             self._collect_appended()
+            self._has_collected_all = True
         self._wake_thread()
 
     def _collect_appended(self) -> None:
+        if self._has_collected_all:
+            return  # the event loop has the mailbox again, and a late sender takes its message back
         while self.appended:
             try:
                 self._items.append(self.appended.popleft())
@@ -209,50 +222,56 @@ class ThreadRun(ThreadTurn):
 
     def work(self) -> object:
         """Handle messages. The result or exception is that of the message that is handed back."""
-        while (call := self._next_call()) is not None:
-            answer = self.run(call)
-            is_value = type(answer) in PLAIN_REPLY_TYPES or not isinstance(answer, WORK)
-            if not (is_value and self._try_finish(answer)):
-                return answer
-            del call, answer  # a waiting thread must not keep them alive
-        return None
-
-    def _next_call(self) -> Callable[[], object] | None:
-        """Take the next message, and return the call of its handler. None ends the run."""
-        while self._is_open and not self._has_item():
-            # Senders add their item and then read this flag. With the opposite order here, we see
-            # the item or they see the flag.
-            self._is_asleep = True
-            if self._is_open and not self._has_item():
-                try:
-                    self._wake_ups.get(timeout=LINGER)
-                except Empty:
-                    self.close()
-            self._is_asleep = False
         cell = self.cell
         system = cell.system
-        with self._lock:
-            may_take = self._is_open and not (system.closing or system.traced)
-            handler = handler_in_run(cell, self._items[0]) if may_take else None
-            if handler is None:
+        items = self._items
+        while True:
+            handler = None
+            with self._lock:
+                if not self._is_open or system.closing or system.traced:
+                    break
+                if not items:
+                    self._collect_appended()
+                if items and items[0] is not self._held_back:
+                    handler = handler_in_run(cell, items[0])
+                    if handler is None:
+                        break
+                    items[0].is_being_handled = True
+                    self.envelope = items.popleft()
+                    self.since = self._world.clock()
+            envelope = self.envelope
+            if handler is None or envelope is None:
+                self._sleep()
+                continue
+            answer = self.run(handler, cell.actor, envelope.message)
+            is_value = type(answer) in PLAIN_REPLY_TYPES or not isinstance(answer, WORK)
+            if not (is_value and self._try_finish(envelope, answer)):
+                return answer
+            del envelope, answer  # a waiting thread must not keep them alive
+        self.close()
+        return None
+
+    def _sleep(self) -> None:
+        """Wait until there may be a message to take. End the run if none comes."""
+        # Senders add their item and then read this flag. With the opposite order here, we see the
+        # item or they see the flag.
+        self._is_asleep = True
+        if self._is_open and not self._has_item():
+            try:
+                self._wake_ups.get(timeout=LINGER)
+            except Empty:
                 self.close()
-                return None
-            envelope: MessageEnvelope = self._items.popleft()
-            envelope.is_being_handled = True
-            self.envelope = envelope
-            self.since = self._world.clock()
-        return partial(handler, cell.actor, envelope.message)
+        self._is_asleep = False
 
     def _has_item(self) -> bool:
         with self._lock:
             self._collect_appended()
             return bool(self._items) and self._items[0] is not self._held_back
 
-    def _try_finish(self, answer: object) -> bool:
+    def _try_finish(self, envelope: MessageEnvelope, answer: object) -> bool:
         """Finish the current message. Return False if it must be handed back."""
         with self._lock:
-            envelope = self.envelope
-            if envelope is None or not self._is_open:
+            if not self._is_open:
                 return False
             self.envelope = None
             if envelope.reply is None or isinstance(envelope.reply, Future):
@@ -267,4 +286,5 @@ class ThreadRun(ThreadTurn):
 def _finish(envelope: MessageEnvelope, answer: object) -> None:
     reply = envelope.reply
     envelope.end_handling()
-    settle(reply, answer)
+    if reply is not None:
+        settle(reply, answer)

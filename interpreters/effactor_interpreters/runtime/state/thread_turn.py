@@ -23,6 +23,7 @@ from asyncio import CancelledError
 from concurrent.futures import Future
 from contextlib import suppress
 from contextvars import Context, ContextVar, copy_context
+from dataclasses import dataclass
 from functools import partial, wraps
 from inspect import iscoroutinefunction
 from threading import get_ident
@@ -67,7 +68,8 @@ OPEN_IN_ON_STARTED: Final = (
 )
 
 
-class ThreadCall(NamedTuple):
+@dataclass(eq=False, repr=False, slots=True)
+class ThreadCall:
     """One call of a handler or hook in a thread. The turn of a `ThreadRun` has many."""
 
     turn: ThreadTurn
@@ -111,11 +113,11 @@ class ThreadTurn:
 
     # ------------------------------------------------------------ in the thread
 
-    def run(self, function: Callable[[], A]) -> A:
+    def run(self, function: Callable[..., A], *args: object) -> A:
         """Call the handler or hook."""
         self.thread = get_ident()
         try:
-            return self._variables.run(self._run_as_current, function)
+            return self._variables.run(self._run_as_current, function, args)
         except Exception as error:
             if self.cell.extras.own_thread is not None:
                 _advise_on_connection(error)
@@ -126,10 +128,10 @@ class ThreadTurn:
             # hold a database connection.
             self.cell.system.world.step_hooks().after_thread_call()
 
-    def _run_as_current(self, function: Callable[[], A]) -> A:
+    def _run_as_current(self, function: Callable[..., A], args: tuple[object, ...]) -> A:
         token = _CURRENT_CALL.set(ThreadCall(self, self.envelope))
         try:
-            return function()
+            return function(*args)
         finally:
             _CURRENT_CALL.reset(token)
 
@@ -271,8 +273,8 @@ def inherited_turn() -> ThreadTurn | None:
 
 def turn_of_thread() -> ThreadTurn | None:
     """Return the turn whose handler or hook this very thread is running, or None."""
-    turn = inherited_turn()
-    if turn is None or turn.thread != get_ident():
+    call = _CURRENT_CALL.get()
+    if call is None or (turn := call.turn).thread != get_ident():
         return None
     # A user's executor may run its functions immediately, on the event loop.
     return None if turn.cell.system.world.is_on_loop() else turn

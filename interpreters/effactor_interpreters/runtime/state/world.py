@@ -137,6 +137,10 @@ class Scheduling(Protocol):
         """
         ...
 
+    def simulates_callback_of_thread(self) -> bool:
+        """Return whether a simulated thread's callback waits, so that a message could pass it."""
+        ...
+
     def runner_of_test(self) -> Callable[[Coroutine[Any, Any, Any]], Any] | None:
         """If the caller is a test that drives the event loop itself, return a way to do so.
 

@@ -19,9 +19,10 @@ from types import CoroutineType
 from typing import TYPE_CHECKING, Any, NamedTuple, cast
 
 from effactor.actors._ref import ActorRef, instead_of_ask
-from effactor_interpreters.runtime.asking.from_threads import try_ask_directly
+from effactor_interpreters.runtime.asking.from_threads import ask_from_thread, try_ask_directly
 from effactor_interpreters.runtime.lifecycle.shutdown import has_deadline_ahead
 from effactor_interpreters.runtime.state.cell import Cell
+from effactor_interpreters.runtime.state.thread_run import could_be_in_run
 from effactor_interpreters.runtime.system.interruptions import InterruptionCheck
 from effactor_interpreters.runtime.system.loop_thread import block_until_done
 from effactor_interpreters.runtime.turns.current_task import running_loop
@@ -53,6 +54,8 @@ class AskCall(NamedTuple):
             return None
         if self.timeout is not None or system.ask_timeout is not None or self.options is not None:
             return None
+        if system.world.is_simulated and could_be_in_run(cell, self.message):
+            return ask_from_thread(cell, self.message, None)
         return try_ask_directly(cell, self.message)
 
 
@@ -86,8 +89,9 @@ async def _describe(
 def block_for_reply(system: System, reply: Future[Any]) -> Any:
     """Return the result of *reply*. If the wait is interrupted, cancel the ask."""
     try:
-        check = InterruptionCheck(system.loop, partial(has_deadline_ahead, system))
-        block_until_done(reply, system.loop, check)
+        if not system.world.is_simulated:
+            check = InterruptionCheck(system.loop, partial(has_deadline_ahead, system))
+            block_until_done(reply, system.loop, check)
         return reply.result()
     except BaseException:
         reply.cancel()
