@@ -14,7 +14,7 @@ from simulation.runtime import campaign
 
 from effactor import Actor, MemoryMailbox, actormethod, free_ask, free_tell, gather, program, race
 from effactor.faults import Faults
-from effactor.interpreters import explore
+from effactor.interpreters import explore, simulate
 from effactor_interpreters.simulation.choices.conditions import Conditions
 from effactor_interpreters.simulation.choices.ranking import RankedOptions
 from effactor_interpreters.simulation.events.events import Return
@@ -158,6 +158,32 @@ def test_no_notice_is_missing_if_an_ask_ends_before_its_idle_actor_takes_it(
         await asyncio.gather(*asks, sim.system.run_free(impatient(shop)), return_exceptions=True)
 
     assert explore(scenario, 12, **conditions).ok
+    assert set(agreements) == {True}
+
+
+@pytest.mark.parametrize("mailbox", [None, MemoryMailbox(5)], ids=["plain", "bounded"])
+def test_no_notice_is_missing_if_an_idle_actor_gets_a_message_back(agreements, mailbox):
+    async def scenario(sim):
+        shop = await sim.system.spawn(Shop, mailbox=mailbox)
+        answer = shop.ask_nowait(Shop.count())
+        world = running_world()
+        [ask] = world.under_way.ready(None)
+        world.put_back(ask.cell, [Shop.count()])
+        assert await answer == 1
+
+    assert simulate(scenario).error is None
+    assert set(agreements) == {True}
+
+
+def test_no_notice_is_missing_if_an_ask_is_answered_while_it_waits_in_its_queue(agreements):
+    async def scenario(sim):
+        shop = await sim.system.spawn(Shop)
+        answer = shop.ask_nowait(Shop.count())
+        [ask] = running_world().under_way.ready(None)
+        ask.reply.set_result(2)
+        assert await answer == 2
+
+    assert simulate(scenario).error is None
     assert set(agreements) == {True}
 
 

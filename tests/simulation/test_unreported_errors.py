@@ -212,6 +212,13 @@ def test_a_message_that_was_changed_after_it_was_sent_is_found(options: Any) -> 
     assert _changed(Order(["tea"]), lambda: None, **options) is None
 
 
+def test_a_forced_change_of_a_frozen_part_of_a_message_is_found() -> None:
+    part = Pay()
+    items: list[Any] = [part]
+    error = _changed(Order(items), lambda: object.__setattr__(part, "declares", True))
+    assert isinstance(error, MessageChanged)
+
+
 def test_what_a_message_has_cached_is_no_change() -> None:
     class Sum(Message[int]):
         def __init__(self, *items: int) -> None:
