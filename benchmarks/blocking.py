@@ -25,7 +25,7 @@ ASK_BASELINE: Final = 1.4
 ACTORS: Final = 3_000
 MAX_BYTES: Final = 30_000
 
-BASELINES: Final = {"a tell": 8.3, "an ask": 1.6, "8 threads that ask": 1.7, "a chain of two": 3.7}
+BASELINES: Final = {"a tell": 7.0, "an ask": 1.6, "8 threads that ask": 1.7, "a chain of two": 3.7}
 """How many times as long as with pykka."""
 
 

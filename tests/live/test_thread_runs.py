@@ -22,7 +22,7 @@ from thread_runs import force_runs
 from waiting import TIMEOUT, block_until
 
 from effactor import Actor, ActorSystem, Deadlock, MemoryMailbox, Message, SendOptions, handler
-from effactor.actors import stash
+from effactor.actors import Middleware, stash
 from effactor.errors import ActorStopped, AskTimeout, Unhandled
 from effactor.events import Delivered
 from effactor_interpreters.runtime.state import thread_run
@@ -197,6 +197,25 @@ def test_a_message_that_meets_the_end_of_a_run_arrives_once(busy: Busy, ends_fir
     assert busy.handled() == [1]
 
 
+def test_a_late_message_is_not_collected_into_a_closed_mailbox(
+    home: ActorSystem, busy: Busy
+) -> None:
+    run = busy.run
+    gate = busy.hold()
+
+    class Late(deque[Any]):
+        @override
+        def append(self, item: Any, /) -> None:
+            home.block_on(home.shutdown(timeout=0))
+            super().append(item)
+            run.close()  # as the actor's thread may do at any time
+
+    run.appended = Late()
+    ask = busy.ref.ask_threadsafe(1)
+    gate.is_open.set()
+    assert isinstance(ask.exception(TIMEOUT), ActorStopped)
+
+
 def test_a_sender_does_not_wait_for_the_lock_of_the_run(busy: Busy) -> None:
     with busy.run._lock:
         sender = threading.Thread(target=busy.ref.tell_threadsafe, args=(1,))
@@ -277,6 +296,19 @@ def test_a_stashed_ask_is_answered_before_later_messages(busy: Busy) -> None:
     assert busy.handled() == [1, 2]
 
 
+def test_no_thread_reads_the_mailbox_while_its_front_changes(busy: Busy) -> None:
+    busy.do(lambda actor: actor.context.become(actor.stashing))
+    busy.ref.tell_threadsafe(1)
+
+    def unstash(actor: Keeper) -> list[bool]:
+        actor.context.unbecome()
+        was_open = busy.run._is_open
+        actor.context.unstash_all()
+        return [was_open, busy.run._is_open]
+
+    assert busy.do(unstash) == [True, False]
+
+
 # ---------------------------------------------------------------- stops
 
 
@@ -329,6 +361,17 @@ def test_a_shutdown_does_not_take_a_waiting_thread_for_a_handler(
     assert caplog.text == ""
 
 
+def test_a_run_takes_no_message_during_a_shutdown(home: ActorSystem, busy: Busy) -> None:
+    gate = busy.hold()
+    is_in_run = busy.ref.ask_threadsafe(Do(lambda _: busy.run is not None))
+    system = busy.run.cell.system
+    with concurrent.futures.ThreadPoolExecutor(1) as thread:
+        thread.submit(home.block_on, home.shutdown(timeout=TIMEOUT))
+        block_until(lambda: system.closing)
+        gate.is_open.set()
+    assert is_in_run.result(TIMEOUT) is False
+
+
 def test_the_deadline_of_a_shutdown_leaves_a_stuck_handler_behind(
     home: ActorSystem, busy: Busy, caplog: pytest.LogCaptureFixture
 ) -> None:
@@ -367,6 +410,15 @@ def test_an_ask_that_has_timed_out_is_not_handled(home: ActorSystem, busy: Busy)
         home.block_on(busy.ref.ask(1, timeout=0))
     gate.is_open.set()
     assert busy.handled() == []
+
+
+def test_block_on_keeps_the_default_timeout_of_the_system() -> None:
+    system = ActorSystem("runs", ask_timeout=TIMEOUT)
+    deadline = Do(lambda actor: actor.context.message.deadline)
+    try:
+        assert system.block_on(Busy(system).ref.ask(deadline)) is not None
+    finally:
+        system.block_on(system.shutdown(timeout=TIMEOUT))
 
 
 def test_a_cycle_of_appended_asks_is_a_deadlock(home: ActorSystem, busy: Busy) -> None:
@@ -457,3 +509,18 @@ def test_a_mailbox_with_limits_has_no_runs(
 ) -> None:
     assert Busy(home, mailbox=mailbox).handled() == []
     assert not paths
+
+
+def test_a_middleware_sees_each_message(home: ActorSystem) -> None:
+    heard: list[Any] = []
+
+    class Listening(Middleware):
+        @override
+        async def on_receive(self, ctx: Any, message: Any, next_fn: Any) -> Any:
+            heard.append(message)
+            return await next_fn(ctx, message)
+
+    busy = Busy(home, middlewares=[Listening()])
+    busy.ref.tell_threadsafe(1)
+    busy.ref.ask_threadsafe(2).result(TIMEOUT)
+    assert heard[1:] == [1, 2]
