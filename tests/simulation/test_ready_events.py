@@ -108,9 +108,9 @@ def branching(shop):
     return gather([telling(shop), asking(shop)])
 
 
-def crowd(workflow, size, mailbox=None):
+def crowd(workflow, size):
     def scenario(sim):
-        shops = [sim.spawn(Shop, mailbox=mailbox) for _ in range(size // 5)]
+        shops = [sim.spawn(Shop) for _ in range(size // 5)]
         sim.run_all([workflow(shops[number % len(shops)]) for number in range(size)])
 
     return scenario
@@ -219,12 +219,22 @@ def calls_of_a_step(scenario):
 
 
 @pytest.mark.search
-@pytest.mark.parametrize(
-    ("workflow", "mailbox"),
-    [(asking, None), (telling, None), (asking, MemoryMailbox(100))],
-    ids=["asks", "tells", "inboxes"],
-)
-def test_a_step_among_150_programs_takes_hardly_more_calls_than_among_15(workflow, mailbox):
-    calls_of_a_step(crowd(workflow, 5, mailbox))  # imports modules
-    few = calls_of_a_step(crowd(workflow, 15, mailbox))
-    assert calls_of_a_step(crowd(workflow, 150, mailbox)) < 1.3 * few
+@pytest.mark.parametrize("workflow", [asking, telling])
+def test_a_step_among_150_programs_takes_hardly_more_calls_than_among_15(workflow):
+    calls_of_a_step(crowd(workflow, 5))  # imports modules
+    assert calls_of_a_step(crowd(workflow, 150)) < 1.3 * calls_of_a_step(crowd(workflow, 15))
+
+
+def waiting_inboxes(size):
+    def scenario(sim):
+        shops = [sim.spawn(Shop, mailbox=MemoryMailbox(5)) for _ in range(size)]
+        sim.run(gather([free_tell(shop, Shop.count()) for shop in shops]))
+        sim.settle()
+
+    return scenario
+
+
+@pytest.mark.search
+def test_a_step_among_150_inboxes_takes_hardly_more_calls_than_among_15():
+    calls_of_a_step(waiting_inboxes(5))  # imports modules
+    assert calls_of_a_step(waiting_inboxes(150)) < 1.5 * calls_of_a_step(waiting_inboxes(15))
