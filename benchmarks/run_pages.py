@@ -23,7 +23,7 @@ from benchmarks.on_postgres import Server, support
 from effactor import ActorSystem, Do, free_call, program
 from effactor.durable import Durable
 from effactor_interpreters.durable.interpreter import sql_engine_of
-from effactor_interpreters.storage import postgres
+from effactor_interpreters.storage.postgres import database as postgres
 
 TOPIC = "run_pages"
 

@@ -17,7 +17,7 @@ from effactor.cli._targets import suggest
 from effactor_interpreters.storage import actor_queries
 from effactor_interpreters.storage.actor_queries import ListedActor, ListedLease, ListedTimer
 from effactor_interpreters.storage.database import Database
-from effactor_interpreters.storage.outbox import ListedEntry
+from effactor_interpreters.storage.outbox.entries import ListedEntry
 from effactor_interpreters.storage.transactions import as_key
 from effactor_interpreters.storage.values import shown
 

@@ -13,8 +13,8 @@ from effactor._internal.typevars import T
 from effactor.cli._console import WrongInput
 from effactor.errors import EffactorError
 from effactor_interpreters.storage.database import Database
-from effactor_interpreters.storage.postgres import PostgresDatabase
-from effactor_interpreters.storage.sqlite import SqliteDatabase
+from effactor_interpreters.storage.postgres.database import PostgresDatabase
+from effactor_interpreters.storage.sqlite.database import SqliteDatabase
 from effactor_interpreters.storage.urls import file_name_of, is_url, plain_address
 
 

@@ -26,11 +26,11 @@ def migrations(schema: str) -> None:
     inside a transaction.
     """
     from effactor_interpreters.durable.transactions.records import COLUMNS, TABLE
-    from effactor_interpreters.storage.postgres_migrations import (
+    from effactor_interpreters.storage.postgres.migrations import (
         script_for_any_store,
         script_to_create_table,
     )
-    from effactor_interpreters.storage.postgres_schema import SCHEMA_NAME
+    from effactor_interpreters.storage.postgres.schema import SCHEMA_NAME
     from effactor_interpreters.storage.schema import this_release
 
     if not SCHEMA_NAME.fullmatch(schema):

@@ -29,8 +29,8 @@ def move(file: str, url: str) -> None:
     from effactor.errors import StoreFailed
     from effactor_interpreters.durable.transactions.records import COLUMNS, TABLE
     from effactor_interpreters.storage.move import MoveRefused, move_store
-    from effactor_interpreters.storage.postgres import PostgresDatabase
-    from effactor_interpreters.storage.postgres_migrations import script_to_create_table
+    from effactor_interpreters.storage.postgres.database import PostgresDatabase
+    from effactor_interpreters.storage.postgres.migrations import script_to_create_table
     from effactor_interpreters.storage.urls import file_name_of, is_url, plain_address
 
     try:

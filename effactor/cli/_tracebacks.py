@@ -14,7 +14,7 @@ import click
 
 from effactor._internal.shown_errors import without_secrets
 from effactor.errors import EffactorError
-from effactor_interpreters.fibers.user_code import OWN_FOLDERS, is_user_file
+from effactor_interpreters.fibers.diagnosis.user_code import OWN_FOLDERS, is_user_file
 
 _LIBRARY_PATHS: Final = (
     *OWN_FOLDERS,

@@ -26,7 +26,7 @@ from effactor_interpreters.durable.transactions.records import (
     Records,
     SqliteRecords,
 )
-from effactor_interpreters.storage.postgres_schema import create_table_sql
+from effactor_interpreters.storage.postgres.schema import create_table_sql
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence

@@ -8,7 +8,7 @@ from typing import Final
 
 import pytest
 
-from effactor_interpreters.fibers.context_variables import INTERNAL_PREFIX
+from effactor_interpreters.fibers.context.variables import INTERNAL_PREFIX
 
 ROOT: Final = Path(__file__).parents[2]
 PACKAGES: Final = (ROOT / "effactor", ROOT / "interpreters" / "effactor_interpreters")

@@ -14,8 +14,8 @@ from effactor_interpreters.simulation.choices.conditions import MAX_DELAY, TASK_
 from effactor_interpreters.simulation.events.in_flight import DELIVERIES
 from effactor_interpreters.simulation.scenario.run import MAX_STEPS
 from effactor_interpreters.simulation.strategies import STRATEGIES
-from effactor_interpreters.storage.postgres_schema import DEFAULT_SCHEMA
-from effactor_interpreters.storage.sqlite import SqliteDatabase
+from effactor_interpreters.storage.postgres.schema import DEFAULT_SCHEMA
+from effactor_interpreters.storage.sqlite.database import SqliteDatabase
 
 HELP_OF_EACH_COMMAND = """
 import contextlib, io, sys

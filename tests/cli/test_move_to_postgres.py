@@ -28,7 +28,7 @@ from waiting import TIMEOUT
 from effactor import ActorSystem, virtual
 from effactor.cli._main import main
 from effactor.errors import StoreFailed
-from effactor_interpreters.storage.postgres_migrations import script_for_any_store
+from effactor_interpreters.storage.postgres.migrations import script_for_any_store
 from effactor_interpreters.storage.schema import table_names
 
 pytestmark = pytest.mark.process

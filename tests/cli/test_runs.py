@@ -18,7 +18,7 @@ from waiting import block_until
 
 from effactor import ActorSystem, Do, Program, free_run_child, free_wait_for_signal, program
 from effactor.durable import Durable, DurableClient
-from effactor_interpreters.storage import sqlite
+from effactor_interpreters.storage.sqlite import database as sqlite
 from effactor_interpreters.storage.values import Values
 
 if TYPE_CHECKING:

@@ -12,9 +12,9 @@ from durable.database_work import WorkMeter
 from effactor import ActorSystem
 from effactor.cli._actor_stores import run_on_store
 from effactor_interpreters.storage import actor_queries
-from effactor_interpreters.storage.needs import Need
-from effactor_interpreters.storage.postgres import PostgresDatabase
-from effactor_interpreters.storage.sqlite import SqliteDatabase
+from effactor_interpreters.storage.outbox.needs import Need
+from effactor_interpreters.storage.postgres.database import PostgresDatabase
+from effactor_interpreters.storage.sqlite.database import SqliteDatabase
 from effactor_interpreters.storage.transactions import Transaction, execute
 
 if TYPE_CHECKING:

@@ -41,7 +41,7 @@ from effactor.durable import Durable
 from effactor.programs import Again, free_cron, free_run_child, free_start, step_key
 from effactor_interpreters.runtime.persistence.stores import stores_of
 from effactor_interpreters.runtime.system.actor_system import system_of
-from effactor_interpreters.storage.sqlite import SqliteDatabase
+from effactor_interpreters.storage.sqlite.database import SqliteDatabase
 from effactor_interpreters.storage.transactions import execute
 
 if TYPE_CHECKING:

@@ -28,7 +28,7 @@ from effactor.durable import Durable
 from effactor.errors import RunStuck, StoreFailed, Unencodable
 from effactor.programs import Sleep
 from effactor_interpreters.durable.sql import replica
-from effactor_interpreters.storage import sqlite
+from effactor_interpreters.storage.sqlite import database as sqlite
 
 if TYPE_CHECKING:
     from collections.abc import Callable

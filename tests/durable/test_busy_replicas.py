@@ -17,7 +17,7 @@ from effactor import ActorSystem, Do, free_call, free_wait_for_signal, gather, p
 from effactor.errors import StoreFailed
 from effactor_interpreters.durable.sql import replica, step_turns
 from effactor_interpreters.durable.sql.step_turns import StepTurns
-from effactor_interpreters.storage import postgres
+from effactor_interpreters.storage.postgres import database as postgres
 from effactor_interpreters.storage.transactions import execute
 
 if TYPE_CHECKING:

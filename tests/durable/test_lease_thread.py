@@ -24,7 +24,7 @@ from effactor import free_call, free_thread, gather
 from effactor.errors import StoreFailed, Timeout
 from effactor_interpreters.durable.performing.performer import LOG
 from effactor_interpreters.durable.sql import lease_thread, run_ownership
-from effactor_interpreters.storage import postgres
+from effactor_interpreters.storage.postgres import database as postgres
 from effactor_interpreters.storage.transactions import execute
 
 if TYPE_CHECKING:

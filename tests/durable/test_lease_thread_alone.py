@@ -12,7 +12,7 @@ import pytest
 from waiting import TIMEOUT
 
 from effactor_interpreters.durable.sql import lease_thread
-from effactor_interpreters.storage.postgres import ServerIsFull
+from effactor_interpreters.storage.postgres.database import ServerIsFull
 from effactor_interpreters.storage.transactions import execute
 
 if TYPE_CHECKING:

@@ -17,7 +17,7 @@ from worlds import FakeClockLoop
 from effactor.errors import RunStuck, StoreFailed
 from effactor_interpreters.durable.sql.replica_leases import Lease, SimulatedLease, leases_of
 from effactor_interpreters.durable.sql.run_ownership import DUE, ENDED, replica_names
-from effactor_interpreters.storage.postgres import PostgresDatabase
+from effactor_interpreters.storage.postgres.database import PostgresDatabase
 from effactor_interpreters.storage.transactions import execute
 
 if TYPE_CHECKING:

@@ -33,8 +33,8 @@ from effactor_interpreters.durable.interpreter import listed_status
 from effactor_interpreters.durable.sql import admission, admitter
 from effactor_interpreters.durable.sql.admitter import Admitter
 from effactor_interpreters.durable.sql.run_ownership import DUE
-from effactor_interpreters.storage import postgres
 from effactor_interpreters.storage.errors import StoreFailed
+from effactor_interpreters.storage.postgres import database as postgres
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, Awaitable, Callable

@@ -44,7 +44,7 @@ from effactor.sqlalchemy import transaction
 from effactor_interpreters.durable.sql import statuses
 from effactor_interpreters.durable.sql.progress_buffer import ProgressBuffer
 from effactor_interpreters.runtime.persistence.actor_record import ActorRecord
-from effactor_interpreters.storage import postgres
+from effactor_interpreters.storage.postgres import database as postgres
 from effactor_interpreters.storage.transactions import Transaction, execute
 
 on_sql = on_engines("simulated", "sqlite", "postgres", "pgbouncer")

@@ -35,8 +35,8 @@ from effactor.actors import SendOptions
 from effactor.durable import Durable
 from effactor.interpreters import simulate
 from effactor.programs import Again, free_cron, free_start, step_key
-from effactor_interpreters.storage import outbox
-from effactor_interpreters.storage.message_seeds import DerivedIds
+from effactor_interpreters.storage.outbox import entries as outbox
+from effactor_interpreters.storage.outbox.message_seeds import DerivedIds
 from effactor_interpreters.storage.transactions import execute
 
 if TYPE_CHECKING:

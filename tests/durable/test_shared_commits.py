@@ -29,9 +29,10 @@ from effactor.programs import free_run_child
 from effactor_interpreters.durable.machine.state_machine import Machine
 from effactor_interpreters.durable.sql import step_turns
 from effactor_interpreters.durable.sql.replica import Replica
-from effactor_interpreters.storage import lockstep, postgres
 from effactor_interpreters.storage.database import CommitUnknown
-from effactor_interpreters.storage.postgres_batches import Batch
+from effactor_interpreters.storage.postgres import database as postgres
+from effactor_interpreters.storage.postgres import lockstep
+from effactor_interpreters.storage.postgres.batches import Batch
 from effactor_interpreters.storage.shareable import Kind
 
 if TYPE_CHECKING:

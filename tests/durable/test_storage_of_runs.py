@@ -30,7 +30,7 @@ from effactor.programs import Again
 from effactor_interpreters.durable.records.events import Reaction, RunWait
 from effactor_interpreters.durable.sql import inbox, journal, run_ownership
 from effactor_interpreters.durable.sql.run_ownership import refuse
-from effactor_interpreters.storage.sqlite import SqliteDatabase
+from effactor_interpreters.storage.sqlite.database import SqliteDatabase
 from effactor_interpreters.storage.values import shown
 
 if TYPE_CHECKING:

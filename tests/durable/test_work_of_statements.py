@@ -57,7 +57,9 @@ from effactor_interpreters.durable.sql.run_ownership import Ownership
 from effactor_interpreters.runtime.outbox.relays import outbox_of
 from effactor_interpreters.runtime.system.actor_system import system_of
 from effactor_interpreters.runtime.system.metrics import _POLLED_GAUGES
-from effactor_interpreters.storage import actor_leases, checkpoints, outbox, store, timers
+from effactor_interpreters.storage import actor_leases, checkpoints, store
+from effactor_interpreters.storage.outbox import entries as outbox
+from effactor_interpreters.storage.outbox import timers
 from effactor_interpreters.storage.transactions import Transaction, execute
 from effactor_interpreters.storage.values import Values
 

@@ -10,8 +10,12 @@ import pytest
 
 from effactor import Actor, Do, free_ask, free_call, program, pure, run_free
 from effactor.interpreters import dry_run, simulate
-from effactor_interpreters.fibers.fiber_watcher import FiberWatcher, open_watchers, running_fibers
-from effactor_interpreters.fibers.source_lines import line_of_operation
+from effactor_interpreters.fibers.diagnosis.fiber_watcher import (
+    FiberWatcher,
+    open_watchers,
+    running_fibers,
+)
+from effactor_interpreters.fibers.diagnosis.source_lines import line_of_operation
 
 if TYPE_CHECKING:
     from effactor.interpreters import Simulation

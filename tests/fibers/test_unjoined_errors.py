@@ -22,7 +22,7 @@ from effactor.coordination import Deferred
 from effactor.faults import Faults
 from effactor.interpreters import Simulation, explore, simulate
 from effactor_interpreters.fibers import unjoined_errors
-from effactor_interpreters.fibers.exception_notes import LOG
+from effactor_interpreters.fibers.diagnosis.exception_notes import LOG
 from effactor_interpreters.fibers.unjoined_errors import MAX_DEFECTS
 
 if TYPE_CHECKING:

@@ -19,8 +19,8 @@ from effactor.actors import CancellationToken, SendOptions
 from effactor.errors import ActorStopped, AskLost
 from effactor.hosts import ProcessHosts, RayHosts
 from effactor.interpreters import Simulation, simulate
-from effactor_interpreters.runtime.handling.dispatchers import dispatchers_of
 from effactor_interpreters.runtime.system.actor_system import system_of
+from effactor_interpreters.runtime.threads.dispatchers import dispatchers_of
 
 ENGINES = [
     pytest.param(ProcessHosts, marks=pytest.mark.process, id="process"),

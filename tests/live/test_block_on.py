@@ -38,11 +38,11 @@ from effactor import (
 from effactor.errors import ActorStopped
 from effactor.interpreters import Simulation, explore, simulate
 from effactor.streams import stream_of
-from effactor_interpreters.runtime.handling.daemon_threads import DaemonThreads
-from effactor_interpreters.runtime.handling.dispatchers import dispatchers_of
 from effactor_interpreters.runtime.state.parts import Part
 from effactor_interpreters.runtime.state.step_hooks import StepHooks
 from effactor_interpreters.runtime.system.actor_system import system_of
+from effactor_interpreters.runtime.threads.daemon_threads import DaemonThreads
+from effactor_interpreters.runtime.threads.dispatchers import dispatchers_of
 from effactor_interpreters.simulation.world.participants import Clients
 
 if TYPE_CHECKING:

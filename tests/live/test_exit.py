@@ -376,7 +376,7 @@ def test_block_on_in_a_del_at_exit_raises() -> None:
 def test_a_signal_handler_whose_thread_holds_a_needed_lock_gets_an_error(lock: str) -> None:
     ended = run(f"""
         import concurrent.futures, functools, logging
-        from effactor_interpreters.runtime.system import loop_thread
+        from effactor_interpreters.runtime.threads import loop_thread
         loop_thread._SECONDS_BETWEEN_LOOKS = 0.01
 
         class Future(concurrent.futures.Future):
@@ -428,7 +428,7 @@ def test_a_signal_handler_whose_thread_holds_a_needed_lock_gets_an_error(lock: s
 )
 def test_so_does_one_whose_lock_another_thread_needs(work: str) -> None:
     ended = run(f"""
-        from effactor_interpreters.runtime.system import loop_thread
+        from effactor_interpreters.runtime.threads import loop_thread
         loop_thread._SECONDS_BETWEEN_LOOKS = 0.01
 
         def audit(message):
@@ -460,7 +460,8 @@ def test_so_does_one_whose_lock_another_thread_needs(work: str) -> None:
 
 def test_a_shutdown_in_a_signal_handler_gives_a_blocking_actor_its_whole_timeout() -> None:
     ended = run("""
-        from effactor_interpreters.runtime.system import interruptions, loop_thread
+        from effactor_interpreters.runtime.threads import interruptions
+        from effactor_interpreters.runtime.threads import loop_thread
         loop_thread._SECONDS_BETWEEN_LOOKS = 0.01
         interruptions._MAX_UNANSWERED_CHECKS = 1000
 

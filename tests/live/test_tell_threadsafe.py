@@ -15,7 +15,7 @@ from waiting import eventually, until
 from effactor import Actor, ActorRef, ActorSystem, MemoryMailbox, free_thread
 from effactor.errors import ActorStopped, Deadlock, MailboxFull
 from effactor.interpreters import Simulation, simulate
-from effactor_interpreters.runtime.asking import from_threads
+from effactor_interpreters.runtime.threads import from_threads
 
 Scenario: TypeAlias = Callable[[ActorSystem], Awaitable[None]]
 Run: TypeAlias = Callable[[Scenario], None]

@@ -77,7 +77,7 @@ def use_virtual_time(limit: float, stop: Callable[[], object]) -> None:
     """
     # `step_counter` must be ready before effactor is imported.
     from effactor_interpreters.simulation.internals.patches import Patches
-    from effactor_interpreters.storage import sqlite
+    from effactor_interpreters.storage.sqlite import database as sqlite
 
     clock = _Clock(limit, stop)
 

@@ -32,7 +32,7 @@ from effactor.topics import topic
 from effactor_interpreters.runtime.outbox import limits, relay
 from effactor_interpreters.runtime.outbox.relays import outbox_of
 from effactor_interpreters.runtime.system.actor_system import system_of
-from effactor_interpreters.storage import outbox
+from effactor_interpreters.storage.outbox import entries as outbox
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Generator

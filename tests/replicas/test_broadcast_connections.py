@@ -16,9 +16,9 @@ from effactor import Actor, ActorSystem, handler, virtual
 from effactor.errors import StoreFailed
 from effactor.streams import received
 from effactor.topics import topic
-from effactor_interpreters.storage import postgres_broadcast
 from effactor_interpreters.storage.broadcast import MAX_TEXT
-from effactor_interpreters.storage.postgres_schema import DEFAULT_SCHEMA
+from effactor_interpreters.storage.postgres import broadcast as postgres_broadcast
+from effactor_interpreters.storage.postgres.schema import DEFAULT_SCHEMA
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterable, Callable, Coroutine

@@ -33,7 +33,7 @@ from effactor import (
 )
 from effactor.actors import Middleware
 from effactor.errors import AskTimeout, StoreFailed
-from effactor_interpreters.storage import outbox
+from effactor_interpreters.storage.outbox import entries as outbox
 from effactor_interpreters.storage.store import StoredName
 
 OWNERS = """

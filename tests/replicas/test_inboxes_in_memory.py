@@ -14,7 +14,7 @@ from effactor import ActorRef, ActorSystem, free_call, free_inbox, program
 from effactor.errors import StoreFailed
 from effactor.interpreters import Simulation, simulate
 from effactor_interpreters.runtime.outbox.relay import LEASE, UNCLAIMED, OutboxRelay
-from effactor_interpreters.storage import outbox
+from effactor_interpreters.storage.outbox import entries as outbox
 
 
 class Job:

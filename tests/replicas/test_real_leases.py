@@ -38,8 +38,10 @@ from effactor.errors import AskTimeout, Deadlock
 from effactor.interpreters import trace_messages
 from effactor_interpreters.runtime.persistence import leases, renewal_thread
 from effactor_interpreters.runtime.persistence.renewal_thread import THREAD_NAME
-from effactor_interpreters.storage import actor_leases, postgres, postgres_hints
+from effactor_interpreters.storage import actor_leases
 from effactor_interpreters.storage.database import CommitUnknown
+from effactor_interpreters.storage.postgres import database as postgres
+from effactor_interpreters.storage.postgres import hints as postgres_hints
 from effactor_interpreters.storage.store import ActorCommit, StoredName
 
 if TYPE_CHECKING:

@@ -14,7 +14,7 @@ from replicas.copies import ADA, BOB, Diary, on_each_store, read, replicas, unti
 from waiting import eventually
 
 from effactor import ActorSystem, Message, SendOptions
-from effactor_interpreters.storage import outbox
+from effactor_interpreters.storage.outbox import entries as outbox
 
 
 class FrozenError(Exception):

@@ -10,7 +10,7 @@ from lives import DAY
 from replicas.copies import ADA, every, on_each_store
 
 from effactor import SendOptions
-from effactor_interpreters.storage.sqlite import SqliteDatabase
+from effactor_interpreters.storage.sqlite.database import SqliteDatabase
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -40,7 +40,8 @@ from effactor.interpreters import Simulation, simulate
 from effactor_interpreters.runtime.outbox import channel_delivery, limits, relay
 from effactor_interpreters.runtime.outbox.relays import outbox_of
 from effactor_interpreters.runtime.system.actor_system import system_of
-from effactor_interpreters.storage import outbox, timers
+from effactor_interpreters.storage.outbox import entries as outbox
+from effactor_interpreters.storage.outbox import timers
 from effactor_interpreters.storage.transactions import execute
 
 if TYPE_CHECKING:

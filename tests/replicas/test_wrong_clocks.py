@@ -19,8 +19,8 @@ from effactor import ActorSystem, SendOptions
 from effactor_interpreters.live.world import LiveWorld
 from effactor_interpreters.runtime.outbox.receivers import Receivers
 from effactor_interpreters.runtime.system.actor_system import system_of
-from effactor_interpreters.storage import outbox
-from effactor_interpreters.storage.server_clock import ServerClock
+from effactor_interpreters.storage.outbox import entries as outbox
+from effactor_interpreters.storage.postgres.server_clock import ServerClock
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator

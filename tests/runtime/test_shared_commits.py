@@ -18,7 +18,7 @@ from effactor.errors import ActorStopped, StoreFailed
 from effactor_interpreters.runtime.handling import shared_commits
 from effactor_interpreters.runtime.persistence.stores import stores_of
 from effactor_interpreters.runtime.system.actor_system import system_of
-from effactor_interpreters.storage import sqlite
+from effactor_interpreters.storage.sqlite import database as sqlite
 from effactor_interpreters.storage.values import Values
 
 if TYPE_CHECKING:

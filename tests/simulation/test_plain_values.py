@@ -9,7 +9,7 @@ import msgspec
 
 from effactor.interpreters import explore, replay, simulate
 from effactor.traces import Trace, TraceRecord
-from effactor_interpreters.fibers.phrases import phrase
+from effactor_interpreters.fibers.diagnosis.phrases import phrase
 from effactor_interpreters.simulation.events.events import mention
 from effactor_interpreters.simulation.scenario.run import plain_trace
 from effactor_interpreters.simulation.servers.requests import RequestOutcome

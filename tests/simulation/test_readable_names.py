@@ -10,7 +10,7 @@ from effactor._internal.quoting import one_line
 from effactor.interpreters import simulate
 from effactor.traces import Trace, TraceRecord
 from effactor.traces._digest import digest
-from effactor_interpreters.fibers.phrases import phrase
+from effactor_interpreters.fibers.diagnosis.phrases import phrase
 from effactor_interpreters.simulation.events.events import mention
 from effactor_interpreters.simulation.exploration.explore import failure_of
 from effactor_interpreters.simulation.reports.explain import describe_order, explain

@@ -16,9 +16,9 @@ from lease_rows import take
 from run_module import command_for
 
 from effactor.errors import StoreFailed
-from effactor_interpreters.storage.postgres import PostgresDatabase
+from effactor_interpreters.storage.postgres.database import PostgresDatabase
 from effactor_interpreters.storage.shareable import Kind, Shareable
-from effactor_interpreters.storage.sqlite import SqliteDatabase
+from effactor_interpreters.storage.sqlite.database import SqliteDatabase
 from effactor_interpreters.storage.store import ActorCommit, Store, StoredName, StoredReply
 from effactor_interpreters.storage.transactions import execute
 

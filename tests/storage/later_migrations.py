@@ -6,7 +6,8 @@ from contextlib import contextmanager
 from typing import TYPE_CHECKING
 from unittest.mock import patch
 
-from effactor_interpreters.storage import postgres_schema, schema
+from effactor_interpreters.storage import schema
+from effactor_interpreters.storage.postgres import schema as postgres_schema
 
 if TYPE_CHECKING:
     from collections.abc import Generator

@@ -26,9 +26,11 @@ from effactor_interpreters.durable.sql import (
 )
 from effactor_interpreters.durable.sql.marks import Mark
 from effactor_interpreters.durable.sql.run_ownership import Ownership
-from effactor_interpreters.storage import actor_leases, outbox, timers
+from effactor_interpreters.storage import actor_leases
 from effactor_interpreters.storage.actor_leases import LeaseTerms
 from effactor_interpreters.storage.database import Hints
+from effactor_interpreters.storage.outbox import entries as outbox
+from effactor_interpreters.storage.outbox import timers
 from effactor_interpreters.storage.shareable import Kind, Shareable
 from effactor_interpreters.storage.store import (
     ActorCommit,

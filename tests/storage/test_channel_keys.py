@@ -14,9 +14,10 @@ from waiting import until
 
 from effactor import Actor, ActorSystem, actormethod, virtual
 from effactor_interpreters.runtime.outbox.limits import MAX_CHANNELS_OF_RECEIVER, DeliveryLimits
-from effactor_interpreters.storage import outbox, timers
-from effactor_interpreters.storage.channel_keys import backlog_name
-from effactor_interpreters.storage.needs import Need
+from effactor_interpreters.storage.outbox import entries as outbox
+from effactor_interpreters.storage.outbox import timers
+from effactor_interpreters.storage.outbox.channel_keys import backlog_name
+from effactor_interpreters.storage.outbox.needs import Need
 from effactor_interpreters.storage.transactions import as_key, execute
 
 if TYPE_CHECKING:

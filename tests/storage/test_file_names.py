@@ -12,7 +12,7 @@ from effactor import ActorSystem, Durable
 from effactor.cli._run_databases import run_on_database
 from effactor.errors import StoreFailed
 from effactor.interpreters import simulate
-from effactor_interpreters.storage.sqlite import SqliteDatabase
+from effactor_interpreters.storage.sqlite.database import SqliteDatabase
 from effactor_interpreters.storage.urls import plain_address
 
 

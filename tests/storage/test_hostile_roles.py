@@ -12,8 +12,8 @@ from storage.later_migrations import later_release
 
 from effactor.cli._migrations import migrations
 from effactor_interpreters.durable.transactions.records import COLUMNS, TABLE
-from effactor_interpreters.storage.postgres import PostgresDatabase
-from effactor_interpreters.storage.postgres_schema import create_table_sql
+from effactor_interpreters.storage.postgres.database import PostgresDatabase
+from effactor_interpreters.storage.postgres.schema import create_table_sql
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

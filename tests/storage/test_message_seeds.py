@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from effactor_interpreters.storage.message_seeds import (
+from effactor_interpreters.storage.outbox.message_seeds import (
     DerivedIds,
     new_seed,
     with_seed_of,
     without_seeds,
 )
-from effactor_interpreters.storage.timers import TimerId
+from effactor_interpreters.storage.outbox.timers import TimerId
 
 IDS = DerivedIds("seed", "/sender", "tell /receiver", 0)
 

@@ -29,10 +29,11 @@ from effactor.cli._migrations import migrations
 from effactor.coordination import Limit
 from effactor.errors import StoreFailed
 from effactor.programs import checkpoint, free_progress
-from effactor_interpreters.storage import postgres_migrations, schema
-from effactor_interpreters.storage.postgres import PostgresDatabase
-from effactor_interpreters.storage.sqlite import SqliteDatabase
-from effactor_interpreters.storage.sqlite_files import FileConnection
+from effactor_interpreters.storage import schema
+from effactor_interpreters.storage.postgres import migrations as postgres_migrations
+from effactor_interpreters.storage.postgres.database import PostgresDatabase
+from effactor_interpreters.storage.sqlite.database import SqliteDatabase
+from effactor_interpreters.storage.sqlite.files import FileConnection
 from effactor_interpreters.storage.transactions import execute, for_sqlite
 
 if TYPE_CHECKING:
@@ -227,7 +228,8 @@ async def test_a_store_from_before_the_migrations_is_refused(
 
 KILLED_IN_THE_MIDDLE = """
 import asyncio, os, signal, sys
-from effactor_interpreters.storage import schema, sqlite
+from effactor_interpreters.storage.sqlite import database as sqlite
+from effactor_interpreters.storage import schema
 
 files = schema.migration_files()
 files[f"{len(files) + 1:04}_later.sql"] = sys.argv[2]

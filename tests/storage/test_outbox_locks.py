@@ -9,9 +9,10 @@ from lease_rows import take
 from overlaps import Tables, new_tables
 
 from effactor.errors import StoreFailed
-from effactor_interpreters.storage import outbox, timers
 from effactor_interpreters.storage import store as store_module
-from effactor_interpreters.storage.outbox import (
+from effactor_interpreters.storage.outbox import entries as outbox
+from effactor_interpreters.storage.outbox import timers
+from effactor_interpreters.storage.outbox.entries import (
     ChannelLease,
     ChannelProgress,
     HeldChannel,

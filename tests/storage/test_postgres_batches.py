@@ -21,10 +21,10 @@ from replicas.crashing_postgres import new_crashing_postgres
 from waiting import eventually, until
 
 from effactor.errors import StoreFailed
-from effactor_interpreters.storage import postgres
 from effactor_interpreters.storage.database import CommitUnknown, DataRejected
-from effactor_interpreters.storage.postgres import PostgresDatabase
-from effactor_interpreters.storage.postgres_batches import MAX_MEMBERS
+from effactor_interpreters.storage.postgres import database as postgres
+from effactor_interpreters.storage.postgres.batches import MAX_MEMBERS
+from effactor_interpreters.storage.postgres.database import PostgresDatabase
 from effactor_interpreters.storage.shareable import Kind, Shareable
 from effactor_interpreters.storage.transactions import execute
 

@@ -13,9 +13,9 @@ from overlaps import Tables, new_tables
 from waiting import block_until, until
 
 from effactor.errors import StoreFailed
-from effactor_interpreters.storage import postgres
 from effactor_interpreters.storage.database import CommitUnknown
-from effactor_interpreters.storage.postgres_hints import NotifyHints
+from effactor_interpreters.storage.postgres import database as postgres
+from effactor_interpreters.storage.postgres.hints import NotifyHints
 from effactor_interpreters.storage.transactions import execute, lock
 
 if TYPE_CHECKING:
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from postgres_node import PostgresNode
 
     from effactor_interpreters.storage.database import Database
-    from effactor_interpreters.storage.postgres_pool import ConnectionPool
+    from effactor_interpreters.storage.postgres.pool import ConnectionPool
 
 SESSION = "SELECT pg_backend_pid()"
 

@@ -21,11 +21,11 @@ from effactor import ActorSystem, virtual
 from effactor.durable import Durable
 from effactor.errors import StoreFailed
 from effactor.topics import topic
-from effactor_interpreters.storage import postgres
 from effactor_interpreters.storage.django_databases import url_of
-from effactor_interpreters.storage.postgres_connector import Connector
-from effactor_interpreters.storage.postgres_destination import Destination, destination_of
-from effactor_interpreters.storage.postgres_url import PostgresUrl
+from effactor_interpreters.storage.postgres import database as postgres
+from effactor_interpreters.storage.postgres.connector import Connector
+from effactor_interpreters.storage.postgres.destination import Destination, destination_of
+from effactor_interpreters.storage.postgres.url import PostgresUrl
 from effactor_interpreters.storage.transactions import execute
 
 if TYPE_CHECKING:

@@ -13,12 +13,12 @@ import pytest
 from lives import simulated
 
 from effactor.interpreters import simulate
-from effactor_interpreters.storage.postgres_pool import TOO_MANY_CONNECTIONS, ConnectionPool
+from effactor_interpreters.storage.postgres.pool import TOO_MANY_CONNECTIONS, ConnectionPool
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
-    from effactor_interpreters.storage.postgres_pool import AsyncpgConnection
+    from effactor_interpreters.storage.postgres.pool import AsyncpgConnection
 
 TIMEOUT = 10
 

@@ -17,7 +17,8 @@ from waiting import eventually, until
 
 from effactor import ActorSystem, virtual
 from effactor.errors import StoreFailed
-from effactor_interpreters.storage import postgres, postgres_hints
+from effactor_interpreters.storage.postgres import database as postgres
+from effactor_interpreters.storage.postgres import hints as postgres_hints
 from effactor_interpreters.storage.transactions import execute
 
 if TYPE_CHECKING:
@@ -25,7 +26,7 @@ if TYPE_CHECKING:
 
     from postgres_node import PostgresNode
 
-    from effactor_interpreters.storage.postgres import PostgresDatabase
+    from effactor_interpreters.storage.postgres.database import PostgresDatabase
 
 POOL_SIZE: Final = 2
 ADD_ROW: Final = partial(execute, "INSERT INTO effactor_rests (limit_name) VALUES ('door')")

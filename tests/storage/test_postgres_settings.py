@@ -16,7 +16,7 @@ from waiting import until
 from effactor import ActorSystem, free_call, virtual
 from effactor.errors import RunStuck, StoreFailed
 from effactor.programs import checkpoint
-from effactor_interpreters.storage.postgres_migrations import script_to_create
+from effactor_interpreters.storage.postgres.migrations import script_to_create
 from effactor_interpreters.storage.transactions import execute
 
 if TYPE_CHECKING:

@@ -18,10 +18,10 @@ from effactor.errors import StoreFailed
 from effactor.interpreters import simulate
 from effactor_interpreters.simulation.choices.servers import parse_url
 from effactor_interpreters.storage.django_databases import url_of
-from effactor_interpreters.storage.postgres_destination import Destination, destination_of
-from effactor_interpreters.storage.postgres_earlier_address import earlier_destination
-from effactor_interpreters.storage.postgres_options import OPTIONS
-from effactor_interpreters.storage.postgres_url import PostgresUrl
+from effactor_interpreters.storage.postgres.destination import Destination, destination_of
+from effactor_interpreters.storage.postgres.earlier_address import earlier_destination
+from effactor_interpreters.storage.postgres.options import OPTIONS
+from effactor_interpreters.storage.postgres.url import PostgresUrl
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -23,9 +23,9 @@ import effactor_interpreters
 from effactor_interpreters.durable.sql import inbox
 from effactor_interpreters.durable.sql.inbox import UnknownRun
 from effactor_interpreters.durable.sql.run_ownership import LostRun
-from effactor_interpreters.storage.lockstep import in_lockstep
-from effactor_interpreters.storage.postgres import PostgresDatabase
-from effactor_interpreters.storage.postgres_batches import MAX_MEMBERS
+from effactor_interpreters.storage.postgres.batches import MAX_MEMBERS
+from effactor_interpreters.storage.postgres.database import PostgresDatabase
+from effactor_interpreters.storage.postgres.lockstep import in_lockstep
 from effactor_interpreters.storage.schema import table_names
 from effactor_interpreters.storage.shareable import Kind
 from effactor_interpreters.storage.store import LeaseLost

@@ -18,9 +18,9 @@ import pytest
 from lease_rows import take
 
 from effactor.errors import StoreFailed
-from effactor_interpreters.storage import sqlite as database_module
-from effactor_interpreters.storage.sqlite import SqliteDatabase
-from effactor_interpreters.storage.sqlite_files import FileConnection
+from effactor_interpreters.storage.sqlite import database as database_module
+from effactor_interpreters.storage.sqlite.database import SqliteDatabase
+from effactor_interpreters.storage.sqlite.files import FileConnection
 from effactor_interpreters.storage.store import (
     ActorCommit,
     Store,

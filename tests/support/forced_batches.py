@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, Final
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine
 
-    from effactor_interpreters.storage.postgres_batches import Batch
+    from effactor_interpreters.storage.postgres.batches import Batch
 
     Attempt = Callable[[Batch], Coroutine[Any, Any, None]]
 
@@ -26,8 +26,8 @@ def force_if_requested() -> None:
     if not os.environ.get(VARIABLE):
         return
     # Imported here, because some launchers also start programs that must not have loaded effactor.
-    from effactor_interpreters.storage import postgres
-    from effactor_interpreters.storage.postgres_batches import Batcher
+    from effactor_interpreters.storage.postgres import database as postgres
+    from effactor_interpreters.storage.postgres.batches import Batcher
 
     def forcing_batcher(_connections: int, attempt: Attempt) -> Batcher:
         async def attempt_after_a_moment(batch: Batch) -> None:

@@ -11,7 +11,7 @@ from postgres_node import with_search_path
 from waiting import until
 
 from effactor._internal.arguments import import_optional
-from effactor_interpreters.storage.postgres import PostgresDatabase
+from effactor_interpreters.storage.postgres.database import PostgresDatabase
 from effactor_interpreters.storage.transactions import execute
 from effactor_interpreters.storage.user_connections import OfAsyncpg
 

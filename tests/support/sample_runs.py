@@ -24,7 +24,7 @@ from effactor.interpreters import simulate
 from effactor.programs import checkpoint, free_progress
 from effactor_interpreters.durable.interpreter import sql_engine_of
 from effactor_interpreters.storage.schema import table_names
-from effactor_interpreters.storage.sqlite import SqliteDatabase, run_transaction
+from effactor_interpreters.storage.sqlite.database import SqliteDatabase, run_transaction
 from effactor_interpreters.storage.transactions import execute, execute_many
 from gateway import Charge, NoAnswer, Outcome
 from payments import Declined

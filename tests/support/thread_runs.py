@@ -8,10 +8,10 @@ from typing import TYPE_CHECKING, Any, Final
 
 from waiting import TIMEOUT
 
-from effactor_interpreters.runtime.handling.dispatchers import OwnThread
 from effactor_interpreters.runtime.state import thread_run
 from effactor_interpreters.runtime.state.thread_run import ThreadRun
 from effactor_interpreters.runtime.system import block_on
+from effactor_interpreters.runtime.threads.dispatchers import OwnThread
 
 if TYPE_CHECKING:
     import pytest

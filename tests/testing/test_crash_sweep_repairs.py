@@ -14,7 +14,7 @@ from effactor.errors import RunStuck
 from effactor.programs import step_attempt, step_key
 from effactor.schedules import recurs
 from effactor.testing import crash_sweep
-from effactor_interpreters.runtime.handling.thread_calls import ThreadCalls
+from effactor_interpreters.runtime.threads.thread_calls import ThreadCalls
 
 if TYPE_CHECKING:
     from effactor.durable import Durable

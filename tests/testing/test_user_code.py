@@ -14,7 +14,7 @@ import pytest
 
 import effactor
 from effactor._internal.applications import add_application
-from effactor_interpreters.fibers.user_code import add_if_web_application, is_user_file
+from effactor_interpreters.fibers.diagnosis.user_code import add_if_web_application, is_user_file
 from effactor_interpreters.simulation.internals.patches import needs_stable_set
 
 if TYPE_CHECKING:

@@ -30,7 +30,7 @@ from effactor.stream_agents._loop.consumer import NOTHING
 from effactor.stream_agents._loop.failures import EntryFailed, NotInEvent, StaleStore, WrongTime
 from effactor.stream_agents._records.decoding import SKIPPED
 from effactor.stream_agents._records.serdes import RegistryUnavailable
-from effactor_interpreters.fibers.context_variables import leave_values
+from effactor_interpreters.fibers.context.variables import leave_values
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable, Coroutine

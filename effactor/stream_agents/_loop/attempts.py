@@ -33,7 +33,7 @@ from effactor.stream_agents._loop.failures import EntryFailed, StaleStore, Wrong
 from effactor.stream_agents._records.batches import MemberPartition, Position
 from effactor.stream_agents._records.handling import CURRENT_ATTEMPT
 from effactor.stream_agents._records.serdes import RegistryUnavailable
-from effactor_interpreters.fibers.context_variables import leave_values
+from effactor_interpreters.fibers.context.variables import leave_values
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Generator

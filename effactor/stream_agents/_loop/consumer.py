@@ -57,14 +57,14 @@ from effactor.stream_agents._records.replies import OpenAsks
 from effactor.topics._broker import Resent
 from effactor.topics._consumer_group import MAX_BATCH_SIZE
 from effactor.topics._topic import Subscription
-from effactor_interpreters.fibers.context_variables import enter_values
-from effactor_interpreters.fibers.outcomes import DEFECT, INTERRUPT
-from effactor_interpreters.fibers.topic_spans import (
+from effactor_interpreters.fibers.context.topic_spans import (
     MAX_LINKS,
     batch_attributes,
     delivery_attributes,
     process_span,
 )
+from effactor_interpreters.fibers.context.variables import enter_values
+from effactor_interpreters.fibers.outcomes import DEFECT, INTERRUPT
 
 if TYPE_CHECKING:
     from asyncio import Future
@@ -74,7 +74,7 @@ if TYPE_CHECKING:
     from effactor.stream_agents._records.outgoing import OutgoingEvent
     from effactor.stream_agents._records.topics import AppTopic
     from effactor.topics._broker import Batch, Output
-    from effactor_interpreters.fibers.spans import CurrentSpan, Tracer
+    from effactor_interpreters.fibers.context.spans import CurrentSpan, Tracer
     from effactor_interpreters.runtime.interface.consumer_groups import (
         ConsumerMember,
         FailedAttempts,

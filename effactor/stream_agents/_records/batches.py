@@ -12,7 +12,7 @@ if TYPE_CHECKING:
 
     from effactor.topics._broker import Batch, Output
     from effactor.topics._topic import Key
-    from effactor_interpreters.fibers.context_variables import Carried
+    from effactor_interpreters.fibers.context.variables import Carried
     from effactor_interpreters.runtime.interface.consumer_groups import ConsumerMember
 
 

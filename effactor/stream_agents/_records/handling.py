@@ -13,14 +13,14 @@ from typing import TYPE_CHECKING, Any, Final
 
 from effactor.topics._broker import Output
 from effactor.topics._metadata import NO_METADATA, MessageMetadata
-from effactor_interpreters.fibers.topic_spans import in_publish_span
+from effactor_interpreters.fibers.context.topic_spans import in_publish_span
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Sequence
 
     from effactor.stream_agents._records.batches import Position
     from effactor.topics._topic import Key, Topic
-    from effactor_interpreters.fibers.spans import CurrentSpan
+    from effactor_interpreters.fibers.context.spans import CurrentSpan
     from effactor_interpreters.runtime.interface.services import Services
 
 

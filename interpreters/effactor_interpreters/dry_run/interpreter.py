@@ -29,14 +29,14 @@ from effactor_interpreters.dry_run.errors import MissingAnswer
 from effactor_interpreters.dry_run.operations import Operations
 from effactor_interpreters.dry_run.sections import Sections
 from effactor_interpreters.dry_run.shape_fiber import ShapeFiber
-from effactor_interpreters.fibers.discarded_programs import DiscardWatcher, check_result
-from effactor_interpreters.fibers.exception_notes import note
+from effactor_interpreters.fibers.diagnosis.discarded_programs import DiscardWatcher, check_result
+from effactor_interpreters.fibers.diagnosis.exception_notes import note
+from effactor_interpreters.fibers.diagnosis.fiber_watcher import FiberWatcher
+from effactor_interpreters.fibers.diagnosis.source_lines import line_of
+from effactor_interpreters.fibers.diagnosis.user_code import is_user_file
 from effactor_interpreters.fibers.fiber import Fiber
-from effactor_interpreters.fibers.fiber_watcher import FiberWatcher
 from effactor_interpreters.fibers.outcomes import FUEL, Abandoned
-from effactor_interpreters.fibers.source_lines import line_of
 from effactor_interpreters.fibers.synchronous import VirtualOwner
-from effactor_interpreters.fibers.user_code import is_user_file
 
 
 def dry_run(

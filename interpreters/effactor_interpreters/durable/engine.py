@@ -19,7 +19,7 @@ from effactor_interpreters.durable.performing.performer import LOG
 from effactor_interpreters.durable.performing.run_steps import EngineStep
 from effactor_interpreters.durable.records.events import LISTED_WAITS, State
 from effactor_interpreters.durable.records.plain_json import StoredValue
-from effactor_interpreters.fibers.context_variables import using_values
+from effactor_interpreters.fibers.context.variables import using_values
 from effactor_interpreters.fibers.synchronous import error_of
 from effactor_interpreters.storage.values import shown
 

@@ -42,7 +42,7 @@ from effactor.actors._methods import ActorMethod
 from effactor.programs._structure import ProgramNode
 from effactor.topics._topic import Topic
 from effactor_interpreters.durable.machine.global_reads import GlobalRead, global_reads
-from effactor_interpreters.fibers.user_code import is_user_file
+from effactor_interpreters.fibers.diagnosis.user_code import is_user_file
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Mapping

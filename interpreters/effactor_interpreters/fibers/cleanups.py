@@ -32,7 +32,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from effactor.programs._errors import CleanupFailed
 from effactor.programs._exits import Succeeded
-from effactor_interpreters.fibers.exception_notes import log_lost_error, set_context
+from effactor_interpreters.fibers.diagnosis.exception_notes import log_lost_error, set_context
 from effactor_interpreters.fibers.outcomes import DEFECT, FAILURE, INTERRUPT, SUCCESS, as_exception
 
 if TYPE_CHECKING:

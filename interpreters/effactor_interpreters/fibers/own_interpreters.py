@@ -27,9 +27,9 @@ from effactor.programs._program import Program
 from effactor.programs._structure import factory_name, require_program
 from effactor.programs._time_random_log import Sleep
 from effactor_interpreters.fibers.coordination import Contents
+from effactor_interpreters.fibers.diagnosis.exception_notes import LOG
 from effactor_interpreters.fibers.durable_branches import DurableBranch
 from effactor_interpreters.fibers.effects import perform_effect
-from effactor_interpreters.fibers.exception_notes import LOG
 from effactor_interpreters.fibers.fiber import Fiber, describe_operation
 from effactor_interpreters.fibers.outcomes import OperationFailed
 from effactor_interpreters.fibers.synchronous import ENGINE, VirtualOwner

@@ -16,11 +16,11 @@ from typing import TYPE_CHECKING, Any
 from effactor._internal.quoting import quoted
 from effactor.programs._exits import Died, FailedWith
 from effactor_interpreters.fibers.ancestry import ancestors, fiber_and_ancestors, frames_of
-from effactor_interpreters.fibers.exception_notes import log_lost_error, note, set_context
+from effactor_interpreters.fibers.diagnosis.exception_notes import log_lost_error, note, set_context
+from effactor_interpreters.fibers.diagnosis.source_lines import frames_of as python_frames_of
 from effactor_interpreters.fibers.frames import BLOCK, CLEANUP, NAMED, interrupt
 from effactor_interpreters.fibers.outcomes import DEFECT, FAILURE, as_exception
 from effactor_interpreters.fibers.parallel import group_of
-from effactor_interpreters.fibers.source_lines import frames_of as python_frames_of
 
 if TYPE_CHECKING:
     from effactor.programs._exits import Exit

@@ -27,9 +27,9 @@ from effactor.programs._operation import Operation
 from effactor.programs._program import AnyProgram, Handle, Program
 from effactor.programs._structure import require_program
 from effactor_interpreters.fibers.coordination import COORDINATION, Contents
-from effactor_interpreters.fibers.discarded_programs import check_result
+from effactor_interpreters.fibers.diagnosis.discarded_programs import check_result
+from effactor_interpreters.fibers.diagnosis.exception_notes import note_ask_location
 from effactor_interpreters.fibers.effects import perform_effect
-from effactor_interpreters.fibers.exception_notes import note_ask_location
 from effactor_interpreters.fibers.fiber import Fiber, describe_without_text
 from effactor_interpreters.fibers.fork_and_join import FORKS
 from effactor_interpreters.fibers.in_place import IN_PLACE

@@ -30,7 +30,7 @@ from _thread import allocate_lock
 from typing import TYPE_CHECKING, Final, NamedTuple, final
 
 from effactor.programs._exits import Died, FailedWith
-from effactor_interpreters.fibers.exception_notes import group_exceptions, log_lost_error
+from effactor_interpreters.fibers.diagnosis.exception_notes import group_exceptions, log_lost_error
 
 if TYPE_CHECKING:
     from _thread import LockType

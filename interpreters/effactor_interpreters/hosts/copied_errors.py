@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from effactor._internal.exception_parts import ExceptionParts, fill_in, put_together, take_apart
 from effactor._internal.quoting import class_of, error_text, quoted, text_of
 from effactor._internal.shown_errors import without_secrets
-from effactor_interpreters.fibers.exception_notes import note
+from effactor_interpreters.fibers.diagnosis.exception_notes import note
 from effactor_interpreters.storage.values.omitted import Omission, Omitted, OmittedError
 
 if TYPE_CHECKING:

@@ -16,15 +16,15 @@ from contextlib import suppress
 from contextvars import Context
 from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, final, override
 
-from effactor_interpreters.fibers.context_variables import using_values
+from effactor_interpreters.fibers.context.variables import using_values
 from effactor_interpreters.hosts.calls import CallResult, PendingCall
 from effactor_interpreters.hosts.checkpoints import packed_encoding
 from effactor_interpreters.hosts.messages import CellProxy, MessageLink, settle_from_future
 from effactor_interpreters.hosts.watchdog import Watchdog
 from effactor_interpreters.runtime.actors.finding import receiver
-from effactor_interpreters.runtime.handling.dispatchers import dispatchers_of
 from effactor_interpreters.runtime.state.hosts import link_of
 from effactor_interpreters.runtime.state.replies import settle
+from effactor_interpreters.runtime.threads.dispatchers import dispatchers_of
 from effactor_interpreters.runtime.topics.system_topics import topics_of
 
 if TYPE_CHECKING:

@@ -15,7 +15,7 @@ from effactor._steps.subtasks import SubtaskId
 from effactor.actors._envelope import CancellationToken, SendOptions
 from effactor.actors._errors import AskLost
 from effactor.actors._ref import ActorRef
-from effactor_interpreters.fibers.spans import Tracer
+from effactor_interpreters.fibers.context.spans import Tracer
 from effactor_interpreters.hosts.calls import CallCancellation, CallLink, PendingCall
 from effactor_interpreters.hosts.checkpoints import RefusedCheckpoints
 from effactor_interpreters.hosts.progress import ProgressReceiver, RemoteProgress

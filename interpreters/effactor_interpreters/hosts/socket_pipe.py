@@ -13,9 +13,9 @@ import struct
 from contextlib import suppress
 from typing import Final, NamedTuple, final
 
-from effactor_interpreters.runtime.handling.daemon_threads import DaemonThreads
 from effactor_interpreters.runtime.state.hosts import Buffer, LinkPacket
 from effactor_interpreters.runtime.state.packets import PIECE_SIZE, ArrivingBuffer, view_of
+from effactor_interpreters.runtime.threads.daemon_threads import DaemonThreads
 
 _PACKET_HEADER: Final = struct.Struct("!QI")  # the size of the pickle, and the number of buffers
 _BUFFER_HEADER: Final = struct.Struct("!Q?")  # the buffer's size, and whether it is read-only

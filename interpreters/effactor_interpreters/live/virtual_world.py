@@ -14,7 +14,7 @@ from typing import TypeVar, final, override
 from effactor_interpreters.live.virtual_loop import VirtualLoop
 from effactor_interpreters.live.world import LiveWorld
 from effactor_interpreters.runtime.state.step_hooks import StepHooks
-from effactor_interpreters.storage.sqlite import SqliteDatabase
+from effactor_interpreters.storage.sqlite.database import SqliteDatabase
 
 A = TypeVar("A")
 

@@ -9,9 +9,9 @@ Each folder imports only from the folders below it in this list, even for type a
 * `topics`: who receives what is published
 * `actors`: the methods of a ref, the kinds of cells, routers and pools, spawning and finding, death
   watch, the activation of virtual actors
+* `threads`: dispatchers, `free_thread`, sends from other threads, an event loop in a thread
 * `asking`: asks and their timeouts, deadlocks, streamed replies, channels, the sources of streams
-* `handling`: what runs handlers and `free_call`, including drivers, middleware, threads and their
-  number
+* `handling`: what runs handlers and `free_call`, including drivers and middleware
 * `lifecycle` and `persistence`: start, supervision, restart, stop, join, shutdown; persistent
   actors and their stores
 * `state`: `Cell` and `System` as data, envelopes, replies, mailboxes, the stash, dead letters, the

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from urllib.parse import quote
 
 from effactor._internal.private_names import Defined, PrivateNames, Used
-from effactor_interpreters.storage.postgres_options import OPTIONS
+from effactor_interpreters.storage.postgres.options import OPTIONS
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

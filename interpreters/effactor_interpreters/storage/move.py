@@ -26,11 +26,11 @@ from hashlib import blake2b
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias, final
 
 from effactor_interpreters.storage.errors import StoreFailed
-from effactor_interpreters.storage.postgres import STATEMENT_TIMEOUT, reason_of
-from effactor_interpreters.storage.postgres_schema import DEFAULT_SCHEMA, in_schema
+from effactor_interpreters.storage.postgres.database import STATEMENT_TIMEOUT, reason_of
+from effactor_interpreters.storage.postgres.schema import DEFAULT_SCHEMA, in_schema
 from effactor_interpreters.storage.schema import all_changes, table_names, this_release
-from effactor_interpreters.storage.sqlite import SqliteDatabase
-from effactor_interpreters.storage.sqlite_files import (
+from effactor_interpreters.storage.sqlite.database import SqliteDatabase
+from effactor_interpreters.storage.sqlite.files import (
     BACKUP_SUFFIX,
     NOTE_SUFFIX,
     connect,
@@ -43,7 +43,7 @@ if TYPE_CHECKING:
     from collections.abc import Generator, Iterator
     from pathlib import Path
 
-    from effactor_interpreters.storage.postgres import PostgresDatabase
+    from effactor_interpreters.storage.postgres.database import PostgresDatabase
     from effactor_interpreters.storage.transactions import Row
 
 Progress: TypeAlias = Callable[[int], AbstractContextManager[Callable[[int], None]]]

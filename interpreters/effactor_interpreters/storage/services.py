@@ -27,7 +27,7 @@ import sys
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from effactor._internal.quoting import quoted
-from effactor_interpreters.storage.needs import Need, is_need
+from effactor_interpreters.storage.outbox.needs import Need, is_need
 from effactor_interpreters.storage.transactions import as_key, execute, execute_many, lock
 
 if TYPE_CHECKING:

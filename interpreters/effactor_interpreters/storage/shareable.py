@@ -1,7 +1,7 @@
 """`Shareable`: marks a transaction that may share its round trips and its commit with others.
 
 Under load, Postgres runs shareable transactions of one kind as the members of one transaction: see
-postgres_batches.py. Locks do not keep those members apart, and each sees what the others have
+postgres/batches.py. Locks do not keep those members apart, and each sees what the others have
 written so far. So marking a transaction is a promise:
 
 * It changes no row that a transaction of the same kind, but with another key, reads or changes.

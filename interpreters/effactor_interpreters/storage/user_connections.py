@@ -33,7 +33,7 @@ from effactor_interpreters.storage.django_databases import (
     driver_connection_of,
     is_django_connection,
 )
-from effactor_interpreters.storage.postgres_schema import in_schema
+from effactor_interpreters.storage.postgres.schema import in_schema
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Generator, Mapping, Sequence
@@ -43,7 +43,7 @@ if TYPE_CHECKING:
     from sqlalchemy.ext.asyncio import AsyncConnection, AsyncSession
     from sqlalchemy.orm import Session
 
-    from effactor_interpreters.storage.postgres_pool import AsyncpgConnection
+    from effactor_interpreters.storage.postgres.pool import AsyncpgConnection
     from effactor_interpreters.storage.transactions import Row, Transaction
 
 A = TypeVar("A")

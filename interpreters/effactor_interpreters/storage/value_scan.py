@@ -12,7 +12,7 @@ import ast
 from functools import partial
 from typing import TYPE_CHECKING, Final, Literal, NamedTuple, TypeAlias
 
-from effactor_interpreters.storage.outbox import TIMER_PREFIX
+from effactor_interpreters.storage.outbox.entries import TIMER_PREFIX
 from effactor_interpreters.storage.transactions import execute
 
 if TYPE_CHECKING:

@@ -33,7 +33,7 @@ from effactor_interpreters.current_test import (
     current_terminal,
     report_warnings,
 )
-from effactor_interpreters.fibers.discarded_programs import drops_result
+from effactor_interpreters.fibers.diagnosis.discarded_programs import drops_result
 from effactor_interpreters.simulation.choices.conditions import (
     DEFAULT_CONDITIONS,
     JITTER,

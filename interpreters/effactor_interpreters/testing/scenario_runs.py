@@ -20,7 +20,7 @@ import pytest
 from effactor._internal.arguments import to_seconds
 from effactor._internal.lazy_annotations import signature
 from effactor._internal.quoting import text_for_report
-from effactor_interpreters.fibers.user_code import is_stdlib_or_effactor
+from effactor_interpreters.fibers.diagnosis.user_code import is_stdlib_or_effactor
 from effactor_interpreters.simulation.choices.conditions import DEFAULT_CONDITIONS, Conditions
 from effactor_interpreters.simulation.choices.servers import real_servers
 from effactor_interpreters.simulation.choices.token import Recording, decode, is_of_later_release

@@ -25,7 +25,7 @@ from sessions import ENVIRONMENT, PYTEST, plugin_options
 from waiting import TIMEOUT, block_until
 
 from effactor_interpreters.storage.django_databases import url_of
-from effactor_interpreters.storage.postgres_url import PostgresUrl
+from effactor_interpreters.storage.postgres.url import PostgresUrl
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -16,7 +16,7 @@ from ui_clients import text_of
 from ui_pictures import serving
 
 from effactor.cli._main import main
-from effactor_interpreters.storage import postgres
+from effactor_interpreters.storage.postgres import database as postgres
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -26,7 +26,7 @@ from effactor.topics._errors import Undecodable
 from effactor_interpreters.runtime.outbox.receivers import Receivers
 from effactor_interpreters.runtime.outbox.relays import outbox_of
 from effactor_interpreters.runtime.system.actor_system import system_of
-from effactor_interpreters.storage import outbox
+from effactor_interpreters.storage.outbox import entries as outbox
 from effactor_interpreters.storage.transactions import execute, execute_many
 
 if TYPE_CHECKING:

@@ -19,7 +19,7 @@ from waiting import until
 from effactor import ActorSystem, virtual
 from effactor.durable import Durable
 from effactor_interpreters.durable.interpreter import sql_engine_of
-from effactor_interpreters.storage.sqlite import SqliteDatabase
+from effactor_interpreters.storage.sqlite.database import SqliteDatabase
 from effactor_interpreters.storage.transactions import Transaction, execute
 
 if TYPE_CHECKING:

@@ -24,7 +24,7 @@ from waiting import until
 
 from effactor import ActorSystem
 from effactor.durable import Durable
-from effactor_interpreters.storage import postgres
+from effactor_interpreters.storage.postgres import database as postgres
 
 if TYPE_CHECKING:
     from contextlib import AbstractAsyncContextManager

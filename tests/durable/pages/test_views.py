@@ -27,7 +27,7 @@ from effactor import ActorSystem, Do, free_call, program
 from effactor.durable import Durable
 from effactor.programs import free_progress, step_progress
 from effactor_interpreters.durable.pages import schedules
-from effactor_interpreters.storage import postgres
+from effactor_interpreters.storage.postgres import database as postgres
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, TypeVar
 
 from effactor_interpreters.durable.machine.held_exceptions import HeldException
 from effactor_interpreters.simulation.stepping.outside import SimulatedDatabase
-from effactor_interpreters.storage.sqlite import run_transaction
+from effactor_interpreters.storage.sqlite.database import run_transaction
 from effactor_interpreters.storage.transactions import execute
 
 if TYPE_CHECKING:

@@ -7,8 +7,8 @@ import sqlite3
 from contextlib import closing
 from typing import TYPE_CHECKING, Final
 
-from effactor_interpreters.storage.postgres import PostgresDatabase
-from effactor_interpreters.storage.sqlite import SqliteDatabase
+from effactor_interpreters.storage.postgres.database import PostgresDatabase
+from effactor_interpreters.storage.sqlite.database import SqliteDatabase
 
 if TYPE_CHECKING:
     from pathlib import Path

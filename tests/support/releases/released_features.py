@@ -76,7 +76,7 @@ from effactor_interpreters.runtime.outbox import channel_delivery
 from effactor_interpreters.runtime.outbox.receivers import Receivers
 from effactor_interpreters.runtime.persistence.stores import stores_of
 from effactor_interpreters.runtime.system.actor_system import system_of
-from effactor_interpreters.storage import outbox
+from effactor_interpreters.storage.outbox import entries as outbox
 from effactor_interpreters.storage.transactions import execute
 from effactor_interpreters.storage.values.omitted import OmittedError
 

@@ -72,7 +72,7 @@ from effactor.programs import Again, first_success, step_attempt, step_key
 from effactor.topics import free_publish, free_publish_gather, topic
 from effactor_interpreters.runtime.persistence.stores import stores_of
 from effactor_interpreters.runtime.system.actor_system import system_of
-from effactor_interpreters.storage.sqlite import SqliteDatabase
+from effactor_interpreters.storage.sqlite.database import SqliteDatabase
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine

@@ -27,8 +27,8 @@ from effactor_interpreters.durable.records import events
 from effactor_interpreters.durable.records.events import State
 from effactor_interpreters.durable.sql.inbox import InboxKind
 from effactor_interpreters.durable.sql.marks import Mark
-from effactor_interpreters.storage.needs import Need
-from effactor_interpreters.storage.outbox import EntryState
+from effactor_interpreters.storage.outbox.entries import EntryState
+from effactor_interpreters.storage.outbox.needs import Need
 from effactor_interpreters.storage.values.forms import FORMS_BY_KEY
 
 Names: TypeAlias = dict[str, list[str]]

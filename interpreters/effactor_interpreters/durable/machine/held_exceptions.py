@@ -20,7 +20,7 @@ from effactor.topics._errors import Undecodable
 from effactor_interpreters.durable.performing.performer import LOG
 from effactor_interpreters.durable.records.damage import damaged_fields
 from effactor_interpreters.durable.records.events import RESUMED, Reaction, to_json
-from effactor_interpreters.fibers.context_variables import using_values
+from effactor_interpreters.fibers.context.variables import using_values
 from effactor_interpreters.fibers.synchronous import error_of
 from effactor_interpreters.storage.records import record_from
 

@@ -38,7 +38,7 @@ from effactor._internal.source_files import lines_of
 from effactor.actors._run_inbox import free_inbox
 from effactor.programs._errors import RunStuck
 from effactor_interpreters.durable.machine.global_reads import global_reads
-from effactor_interpreters.fibers.user_code import OWN_FOLDERS
+from effactor_interpreters.fibers.diagnosis.user_code import OWN_FOLDERS
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence

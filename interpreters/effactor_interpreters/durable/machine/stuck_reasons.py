@@ -21,11 +21,11 @@ from effactor_interpreters.durable.records.logged_errors import traceback_of
 from effactor_interpreters.durable.records.steps import is_call
 from effactor_interpreters.fibers import frames
 from effactor_interpreters.fibers.ancestry import fiber_and_ancestors, frames_of
+from effactor_interpreters.fibers.diagnosis.unretried import why_not_retried
+from effactor_interpreters.fibers.diagnosis.user_code import OWN_FOLDERS
 from effactor_interpreters.fibers.outcomes import REFUSALS, WorkflowRefused
 from effactor_interpreters.fibers.synchronous import error_of
 from effactor_interpreters.fibers.timeouts import TimeoutWait
-from effactor_interpreters.fibers.unretried import why_not_retried
-from effactor_interpreters.fibers.user_code import OWN_FOLDERS
 
 if TYPE_CHECKING:
     from types import FrameType

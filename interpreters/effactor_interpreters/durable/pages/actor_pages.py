@@ -18,7 +18,8 @@ from effactor._internal.quoting import quoted
 from effactor.actors._virtual import ROOT
 from effactor_interpreters.durable.pages.queries import PAGE_SIZE
 from effactor_interpreters.durable.pages.site import LARGEST_NUMBER, LOG, PostedForms
-from effactor_interpreters.storage import actor_queries, outbox
+from effactor_interpreters.storage import actor_queries
+from effactor_interpreters.storage.outbox import entries as outbox
 
 if TYPE_CHECKING:
     from starlette.requests import Request
@@ -28,7 +29,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.durable.pages.site import Form, Site
     from effactor_interpreters.storage.actor_queries import ListedActor
     from effactor_interpreters.storage.database import Database
-    from effactor_interpreters.storage.outbox import ListedEntry
+    from effactor_interpreters.storage.outbox.entries import ListedEntry
     from effactor_interpreters.storage.transactions import Transaction
 
 _MessageVerb: TypeAlias = Literal["retry", "discard"]

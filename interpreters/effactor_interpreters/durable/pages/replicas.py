@@ -6,7 +6,7 @@ import math
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from effactor_interpreters.durable.pages.queries import select
-from effactor_interpreters.storage.sqlite import SqliteDatabase
+from effactor_interpreters.storage.sqlite.database import SqliteDatabase
 
 if TYPE_CHECKING:
     from effactor_interpreters.storage.database import Database

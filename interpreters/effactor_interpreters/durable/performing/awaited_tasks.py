@@ -17,7 +17,7 @@ from enum import IntEnum
 from typing import TYPE_CHECKING, Any, Final
 
 from effactor._steps.scopes import current_scope
-from effactor_interpreters.fibers.source_lines import frames_of
+from effactor_interpreters.fibers.diagnosis.source_lines import frames_of
 
 if TYPE_CHECKING:
     from collections.abc import Container, Iterator

@@ -27,7 +27,7 @@ from effactor.programs._exits import Died, FailedWith, Succeeded
 from effactor.programs._names import name_of_function
 from effactor.programs._structure import in_words
 from effactor.topics._operations import Publish
-from effactor_interpreters.fibers.spans import error_type_of
+from effactor_interpreters.fibers.context.spans import error_type_of
 from effactor_interpreters.runtime.state.parts import Instruments, Part, Reading
 
 if TYPE_CHECKING:

@@ -24,14 +24,14 @@ from typing import TYPE_CHECKING, Final, TypeAlias, final
 from effactor_interpreters.durable.records.events import comes_before, to_json
 from effactor_interpreters.durable.records.signal_marks import KEY_HEADER, START_HEADER
 from effactor_interpreters.durable.records.signal_seeds import SEED_HEADER, headers_in
-from effactor_interpreters.fibers.spans import CurrentSpan
+from effactor_interpreters.fibers.context.spans import CurrentSpan
 
 if TYPE_CHECKING:
     from collections.abc import Generator
 
     from effactor_interpreters.durable.records.events import JournalEvent
-    from effactor_interpreters.fibers.context_propagation import Carrier
-    from effactor_interpreters.fibers.context_variables import Carried
+    from effactor_interpreters.fibers.context.propagation import Carrier
+    from effactor_interpreters.fibers.context.variables import Carried
 
 TraceHeaders: TypeAlias = dict[str, str]
 

@@ -9,7 +9,7 @@ from effactor._internal.quoting import (
     without_credentials,
 )
 from effactor._internal.shown_errors import without_secrets
-from effactor_interpreters.fibers.user_code import OWN_FOLDERS
+from effactor_interpreters.fibers.diagnosis.user_code import OWN_FOLDERS
 from effactor_interpreters.storage.values.exceptions import repeats_frames
 
 _MAX_DEPTH: Final = 10

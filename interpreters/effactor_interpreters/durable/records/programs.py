@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 
     from effactor.coordination._handle import CoordinationHandle
     from effactor.programs._program import Program
-    from effactor_interpreters.storage.message_seeds import IdSource
+    from effactor_interpreters.storage.outbox.message_seeds import IdSource
     from effactor_interpreters.storage.values import Values
 
 

@@ -23,7 +23,7 @@ from typing import TYPE_CHECKING, Final
 
 if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.world import World
-    from effactor_interpreters.storage.message_seeds import IdSource
+    from effactor_interpreters.storage.outbox.message_seeds import IdSource
 
 DRAW_BITS: Final = 128
 

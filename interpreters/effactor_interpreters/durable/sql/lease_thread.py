@@ -34,13 +34,13 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar, final, override
 
 from effactor_interpreters.durable.performing.performer import LOG
 from effactor_interpreters.storage.django_databases import where_to_set_option
-from effactor_interpreters.storage.postgres import ServerIsFull
+from effactor_interpreters.storage.postgres.database import ServerIsFull
 from effactor_interpreters.storage.transactions import execute
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine
 
-    from effactor_interpreters.storage.postgres import PostgresDatabase
+    from effactor_interpreters.storage.postgres.database import PostgresDatabase
     from effactor_interpreters.storage.transactions import Transaction
 
 A = TypeVar("A")

@@ -31,7 +31,7 @@ from effactor_interpreters.durable.performing.performer import LOG
 from effactor_interpreters.durable.sql.run_ownership import replica_names
 from effactor_interpreters.durable.transactions.records import HOLDS_LOCK, LOCK_OF_WORKER
 from effactor_interpreters.storage.database import PermissionDenied
-from effactor_interpreters.storage.postgres_sessions import TERMINATE_SESSION
+from effactor_interpreters.storage.postgres.sessions import TERMINATE_SESSION
 from effactor_interpreters.storage.transactions import execute
 
 if TYPE_CHECKING:

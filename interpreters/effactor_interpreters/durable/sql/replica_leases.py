@@ -30,8 +30,8 @@ from effactor_interpreters.durable.sql.lost_transactions import LostTransactions
 from effactor_interpreters.durable.sql.routing import ALL_WORKFLOWS, Workflows
 from effactor_interpreters.storage.errors import StoreFailed
 from effactor_interpreters.storage.loop_time import LoopTimeout
-from effactor_interpreters.storage.postgres import PostgresDatabase
-from effactor_interpreters.storage.sqlite import SqliteDatabase, run_transaction
+from effactor_interpreters.storage.postgres.database import PostgresDatabase
+from effactor_interpreters.storage.sqlite.database import SqliteDatabase, run_transaction
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -19,8 +19,8 @@ from typing import TYPE_CHECKING, Final, TypeGuard, final
 
 from effactor.programs._call import Call
 from effactor.programs._names import name_of_function
-from effactor_interpreters.runtime.handling.dispatchers import dispatchers_of
-from effactor_interpreters.runtime.handling.thread_calls import thread_calls_of
+from effactor_interpreters.runtime.threads.dispatchers import dispatchers_of
+from effactor_interpreters.runtime.threads.thread_calls import thread_calls_of
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, Callable

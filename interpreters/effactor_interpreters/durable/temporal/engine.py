@@ -81,7 +81,7 @@ from effactor_interpreters.durable.temporal.workflow_state import (
 )
 from effactor_interpreters.fibers.synchronous import SECOND
 from effactor_interpreters.storage.errors import StoreFailed
-from effactor_interpreters.storage.postgres_schema import DEFAULT_SCHEMA
+from effactor_interpreters.storage.postgres.schema import DEFAULT_SCHEMA
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator

@@ -30,7 +30,10 @@ from effactor._steps.running_calls import IN_HANDLER, current_call
 from effactor._steps.scopes import PROGRAM_BODY, current_scope
 from effactor_interpreters.durable.performing.checkpoints import StepCheckpoints
 from effactor_interpreters.durable.records.formats import FIRST_FORMAT
-from effactor_interpreters.fibers.discarded_programs import never_reads_result, returns_result
+from effactor_interpreters.fibers.diagnosis.discarded_programs import (
+    never_reads_result,
+    returns_result,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

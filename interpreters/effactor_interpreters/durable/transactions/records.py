@@ -20,7 +20,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Mapping, Sequence
 from typing import ClassVar, Final, NamedTuple, TypeAlias, final, override
 
-from effactor_interpreters.storage.postgres_sessions import TERMINATE_SESSION, WAIT_FOR_DISK
+from effactor_interpreters.storage.postgres.sessions import TERMINATE_SESSION, WAIT_FOR_DISK
 from effactor_interpreters.storage.transactions import Row
 
 Fetch: TypeAlias = Callable[[str, Mapping[str, object]], Sequence[Row]]

@@ -30,7 +30,7 @@ from effactor.actors._checks import check_stop_mode
 from effactor.actors._ref import ActorRef, HowToStop
 from effactor.programs._program import Program, Pure
 from effactor.programs._structure import is_program
-from effactor_interpreters.fibers.discarded_programs import unrun_result
+from effactor_interpreters.fibers.diagnosis.discarded_programs import unrun_result
 from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.runtime.asking.ask import (
     PendingAsk,
@@ -42,7 +42,6 @@ from effactor_interpreters.runtime.asking.ask import (
 )
 from effactor_interpreters.runtime.asking.asker import Asker, time_to_wait
 from effactor_interpreters.runtime.asking.deadlocks import break_cycle_through_child
-from effactor_interpreters.runtime.asking.from_threads import ask_from_thread, tell_from_thread
 from effactor_interpreters.runtime.asking.reply_consumers import ask_stream
 from effactor_interpreters.runtime.handling.driver import UNFINISHED
 from effactor_interpreters.runtime.handling.slow_handlers import timed_program
@@ -69,6 +68,7 @@ from effactor_interpreters.runtime.state.replies import EndCallback, ProgramWait
 from effactor_interpreters.runtime.state.runs import acting_as, result_for_caller
 from effactor_interpreters.runtime.state.system import System
 from effactor_interpreters.runtime.state.thread_turn import also_in_threads
+from effactor_interpreters.runtime.threads.from_threads import ask_from_thread, tell_from_thread
 from effactor_interpreters.runtime.turns.current_task import (
     Steps,
     coroutine,

@@ -10,7 +10,6 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, cast, final, override
 
 from effactor_interpreters.runtime.actors.router import Routee, Router
-from effactor_interpreters.runtime.handling.dispatchers import dispatchers_of
 from effactor_interpreters.runtime.lifecycle.idle_and_self_stop import policy_of, stop_by_policy
 from effactor_interpreters.runtime.lifecycle.join import when_stopped
 from effactor_interpreters.runtime.lifecycle.restart import Unstarted
@@ -22,6 +21,7 @@ from effactor_interpreters.runtime.state.envelope import (
 )
 from effactor_interpreters.runtime.state.replies import START_OF, Callback, Wait, wait_for
 from effactor_interpreters.runtime.state.system_messages import START, SystemMessage
+from effactor_interpreters.runtime.threads.dispatchers import dispatchers_of
 from effactor_interpreters.runtime.turns.current_task import Steps, coroutine
 from effactor_interpreters.runtime.turns.turn import IDLE
 

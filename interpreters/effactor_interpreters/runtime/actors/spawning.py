@@ -16,13 +16,12 @@ from effactor.actors._mailbox_order_and_overflow import FifoInbox
 from effactor.actors._pool import Pool, PoolFront
 from effactor.actors._ref import ActorRef
 from effactor.actors._spawn_options import DEFAULT, Props
-from effactor_interpreters.fibers.context_variables import application_values, context_with
+from effactor_interpreters.fibers.context.variables import application_values, context_with
 from effactor_interpreters.runtime.actors.configured import ConfiguredCell
 from effactor_interpreters.runtime.actors.plain import PlainCell
 from effactor_interpreters.runtime.actors.pool import PoolRouter
 from effactor_interpreters.runtime.actors.router import Router
 from effactor_interpreters.runtime.asking.subtasks import mark_start
-from effactor_interpreters.runtime.handling.dispatchers import dispatchers_of
 from effactor_interpreters.runtime.lifecycle.idle_and_self_stop import policy_of
 from effactor_interpreters.runtime.lifecycle.join import join
 from effactor_interpreters.runtime.lifecycle.start_and_stop import close, mark_stopped, new_instance
@@ -31,6 +30,7 @@ from effactor_interpreters.runtime.state.envelope import Question
 from effactor_interpreters.runtime.state.mailbox import inbox_at_server, why_stopped
 from effactor_interpreters.runtime.state.replies import START_OF, new_reply, outcome
 from effactor_interpreters.runtime.state.system_messages import START, stop_of_interrupted_spawn
+from effactor_interpreters.runtime.threads.dispatchers import dispatchers_of
 from effactor_interpreters.runtime.turns.turn import STOPPED
 
 if TYPE_CHECKING:

@@ -5,9 +5,6 @@
 * `factory_snapshots`: tells whether two factories of agents with one digest hold the same objects
 * `asker`: chooses between an ask's own timeout and the system's default; who is waiting
 * `deadlocks`: finds asks and tells that wait in a cycle, and fails one with `Deadlock`
-* `from_threads`: `tell_threadsafe` and `ask_threadsafe`
-* `thread_futures`: the futures of `ask_threadsafe`, and a handler's wait for one
-* `awaited_threads`: the deadlock of a `tell_threadsafe` whose thread the receiver awaits
 * `streamed_reply`: the handler's end of a streamed reply, with its flow control (credits) and
   timeout
 * `reply_consumers`: the consumer's end, including `ask_stream`, and leaving the loop early

@@ -17,7 +17,11 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Protocol, TypeAlias, cast
 from weakref import WeakKeyDictionary, ref
 
-from effactor_interpreters.fibers.endless_waits import AwaitedReply, EndlessWait, deadlock_of
+from effactor_interpreters.fibers.diagnosis.endless_waits import (
+    AwaitedReply,
+    EndlessWait,
+    deadlock_of,
+)
 from effactor_interpreters.runtime.state.parts import Part
 from effactor_interpreters.runtime.state.replies import (
     END_OF,

@@ -1,4 +1,4 @@
-"""The code that runs handlers: drivers, middleware, threads, and real tasks as a fallback.
+"""The code that runs handlers: drivers, middleware, and real tasks as a fallback.
 
 Handlers:
 
@@ -11,14 +11,11 @@ Handlers:
 * `slow_handlers`: the warning that a handler blocks the event loop (`slow=`)
 * `task_fallback`: real asyncio tasks, on Pythons on which a cell cannot be the current task
 
-Threads, and the calls of programs:
+The calls of programs:
 
-* `dispatchers`: dispatchers by name, an actor's own thread, and the pool of `free_thread`
-* `thread_runs`: begins a run of an actor's own thread, and finishes what it hands back
-* `daemon_threads`: an executor that works while the process exits, and does not delay the exit
-* `thread_calls`: runs `free_thread`; a cancelled call, and threads that outlast the system
 * `task_calls`: runs the awaitable of `free_call` in a task, and waits for a cancelled one
 
 Does not belong here: which method handles a message (that is in `effactor.actors`); whose turn it
-is (that is in `turns`); what becomes of an actor that failed (that is in `lifecycle`).
+is (that is in `turns`); what becomes of an actor that failed (that is in `lifecycle`); dispatchers
+and `free_thread` (they are in `threads`).
 """

@@ -14,14 +14,14 @@ from effactor._steps.subtasks import SubtaskId
 from effactor._steps.work import unstored_work
 from effactor.actors._message import PLAIN_REPLY_TYPES, is_declared
 from effactor.events import Delivered, HandlerRaised, Replied
-from effactor_interpreters.fibers.context_variables import (
+from effactor_interpreters.fibers.context.spans import CurrentSpan
+from effactor_interpreters.fibers.context.topic_spans import process_span
+from effactor_interpreters.fibers.context.variables import (
     PrivateContext,
     PrivateSteps,
     using_values,
 )
 from effactor_interpreters.fibers.outcomes import DEFECT, FAILURE, INTERRUPT, SUCCESS
-from effactor_interpreters.fibers.spans import CurrentSpan
-from effactor_interpreters.fibers.topic_spans import process_span
 from effactor_interpreters.runtime.handling.handler_calls import call_handler, finish_work
 from effactor_interpreters.runtime.handling.message_keys import (
     check_order,
@@ -48,7 +48,7 @@ from effactor_interpreters.runtime.turns.current_task import Steps, coroutine
 
 if TYPE_CHECKING:
     from effactor._steps.scopes import KeyScope
-    from effactor_interpreters.fibers.context_variables import Carried
+    from effactor_interpreters.fibers.context.variables import Carried
     from effactor_interpreters.runtime.state.cell import Cell
 
 # Handlers return values of any type, and pyright cannot follow what a driver's coroutine returns.

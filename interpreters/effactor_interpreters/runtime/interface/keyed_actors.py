@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from effactor.actors._ref import ActorRef
     from effactor.actors._spawn_options import Props
     from effactor.actors._supervision import AfterIdle, SupervisorStrategy
-    from effactor_interpreters.fibers.context_propagation import Propagate
+    from effactor_interpreters.fibers.context.propagation import Propagate
     from effactor_interpreters.runtime.state.cell import Cell
 
 T = TypeVar("T")

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final
 
-from effactor_interpreters.fibers.endless_waits import EndlessWait, deadlock_of
+from effactor_interpreters.fibers.diagnosis.endless_waits import EndlessWait, deadlock_of
 from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.replies import END_OF, Callback, Reply, new_reply, outcome
 from effactor_interpreters.runtime.turns.turn import STOPPED

@@ -27,7 +27,7 @@ from effactor.actors._supervision import (
     restart_or_escalate,
 )
 from effactor.programs._errors import is_one_of
-from effactor_interpreters.fibers.exception_notes import is_reported, mark_reported
+from effactor_interpreters.fibers.diagnosis.exception_notes import is_reported, mark_reported
 from effactor_interpreters.fibers.outcomes import FATAL
 from effactor_interpreters.runtime.lifecycle import restart, start_and_stop
 from effactor_interpreters.runtime.lifecycle.shutdown import shutdown_of

@@ -14,5 +14,5 @@ They are stored in the handler's commit, and delivered afterwards, at least once
   shutdown keeps delivering
 * `relays`: gives each store of a system its relay
 
-Does not belong here: the tables and their protocol (they are in storage/outbox.py).
+Does not belong here: the tables and their protocol (they are in storage/outbox/entries.py).
 """

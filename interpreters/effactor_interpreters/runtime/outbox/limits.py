@@ -38,13 +38,13 @@ from itertools import takewhile
 from typing import TYPE_CHECKING, Final, NamedTuple, final
 
 from effactor.topics._broker import BrokerBackend
-from effactor_interpreters.storage.channel_keys import backlog_name
+from effactor_interpreters.storage.outbox.channel_keys import backlog_name
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor_interpreters.storage.needs import Need
-    from effactor_interpreters.storage.outbox import HeldChannel
+    from effactor_interpreters.storage.outbox.entries import HeldChannel
+    from effactor_interpreters.storage.outbox.needs import Need
 
 CLAIMED_AT_ONCE: Final = 100
 MAX_CHANNELS_OF_RECEIVER: Final = 100

@@ -28,15 +28,15 @@ from typing import TYPE_CHECKING, Final, TypeAlias, cast, final
 from effactor_interpreters.storage import actor_leases
 from effactor_interpreters.storage.errors import StoreFailed
 from effactor_interpreters.storage.loop_time import LoopTimeout
-from effactor_interpreters.storage.postgres import ServerIsFull
-from effactor_interpreters.storage.sqlite import SqliteDatabase
+from effactor_interpreters.storage.postgres.database import ServerIsFull
+from effactor_interpreters.storage.sqlite.database import SqliteDatabase
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
     from effactor_interpreters.storage.actor_leases import LeaseTerms
     from effactor_interpreters.storage.database import Database
-    from effactor_interpreters.storage.postgres import PostgresDatabase
+    from effactor_interpreters.storage.postgres.database import PostgresDatabase
     from effactor_interpreters.storage.transactions import Transaction
 
 _Write: TypeAlias = "Callable[[Callable[[], Transaction[None]]], Awaitable[None]]"

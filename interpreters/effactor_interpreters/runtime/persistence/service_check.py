@@ -111,7 +111,7 @@ class ServiceCheck(Part):
             self._named.add(store)
 
     async def _run(self, store: Store, make: Callable[[], Transaction[A]], *, writes: bool) -> A:
-        from effactor_interpreters.storage.sqlite import SqliteDatabase, run_transaction
+        from effactor_interpreters.storage.sqlite.database import SqliteDatabase, run_transaction
 
         database = store.database
         if isinstance(database, SqliteDatabase) and not database.is_file:

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.runtime.state.world import World
     from effactor_interpreters.storage.database import Database
-    from effactor_interpreters.storage.postgres_url import PostgresUrl
+    from effactor_interpreters.storage.postgres.url import PostgresUrl
     from effactor_interpreters.storage.store import Store
 
 
@@ -110,8 +110,8 @@ class Stores(Part):
 
     def at(self, where: str, path: str | os.PathLike[str], argument: str = "store") -> Store:
         """Return the store for a file path or Postgres URL. Each store is opened only once."""
-        from effactor_interpreters.storage import postgres
-        from effactor_interpreters.storage.postgres_url import PostgresUrl
+        from effactor_interpreters.storage.postgres import database as postgres
+        from effactor_interpreters.storage.postgres.url import PostgresUrl
 
         if hasattr(path, "dialect") and hasattr(path, "url"):
             raise TypeError(
@@ -165,7 +165,7 @@ def _refuse_two_stores(where: str, first: Store | None, second: Store) -> None:
 
 def _place_of(store: Store) -> str:
     """Describe a store without the options of its URL that do not choose the tables."""
-    from effactor_interpreters.storage.postgres import PostgresDatabase
+    from effactor_interpreters.storage.postgres.database import PostgresDatabase
 
     if isinstance(store.database, PostgresDatabase):
         return f"{store.path} (schema {store.database.schema})"

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from effactor.actors._ref import ActorRef
-    from effactor_interpreters.fibers.context_variables import ThreadVariables
+    from effactor_interpreters.fibers.context.variables import ThreadVariables
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.configuration import ActorThread, Configuration
     from effactor_interpreters.runtime.state.envelope import MessageEnvelope

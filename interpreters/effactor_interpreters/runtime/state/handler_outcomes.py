@@ -16,7 +16,7 @@ from effactor.actors._message import is_declared
 from effactor.programs._errors import Failed
 from effactor.programs._names import brief_outline
 from effactor.programs._program import Program
-from effactor_interpreters.fibers.exception_notes import note_activity
+from effactor_interpreters.fibers.diagnosis.exception_notes import note_activity
 from effactor_interpreters.fibers.outcomes import FATAL, Marker
 from effactor_interpreters.runtime.turns.turn import RUNNING
 

@@ -32,7 +32,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, ParamSpec, TypeVar
 from effactor._internal.quoting import text_of
 from effactor.actors._actor import Actor
 from effactor.actors._errors import ActorStopped
-from effactor_interpreters.fibers.context_variables import (
+from effactor_interpreters.fibers.context.variables import (
     UNSET,
     Carried,
     ThreadVariables,

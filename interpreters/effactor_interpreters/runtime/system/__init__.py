@@ -8,9 +8,6 @@ Systems:
 * `private_system`: the system behind `actor.start()`, which ends with its actor
 * `block_on`: `system.block_on`, and the shutdown at exit of a system that it has started
 * `block_on_ask`: sends `block_on(ref.ask(...))` to a busy blocking actor, without a task
-* `loop_thread`: an event loop in a thread, for callers that are not asynchronous
-* `process_exit`: the hook for each normal end of a process, and an event loop that works then
-* `interruptions`: ends the wait of a signal handler or a `__del__` that would hang
 * `deleting`: `delete_state`, which removes a persistent actor from its store
 * `event_stream`: `system.events`, with its listeners, and iterators that miss events when they are
   full

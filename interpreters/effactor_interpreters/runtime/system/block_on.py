@@ -30,21 +30,21 @@ from typing import TYPE_CHECKING, TypeVar, cast, final, override
 
 from effactor._internal.quoting import outlined
 from effactor.programs._structure import is_program
-from effactor_interpreters.fibers.context_variables import (
+from effactor_interpreters.fibers.context.variables import (
     PrivateContext,
     PrivateSteps,
     application_values,
     context_with,
     using_values,
 )
-from effactor_interpreters.runtime.handling.dispatchers import dispatchers_of
 from effactor_interpreters.runtime.lifecycle.shutdown import DEFAULT_TIMEOUT, has_deadline_ahead
 from effactor_interpreters.runtime.state.loop_checks import check_not_forked, wrong_loop_message
 from effactor_interpreters.runtime.state.owning_systems import ENTERED_SYSTEM, OWNING_SYSTEMS
 from effactor_interpreters.runtime.state.parts import Part
 from effactor_interpreters.runtime.state.thread_turn import context_outside_of_turn, turn_of_thread
 from effactor_interpreters.runtime.system.block_on_ask import block_for_reply, take_ask_call
-from effactor_interpreters.runtime.system.loop_thread import (
+from effactor_interpreters.runtime.threads.dispatchers import dispatchers_of
+from effactor_interpreters.runtime.threads.loop_thread import (
     LoopThread,
     call_on_loop,
     check_python_still_runs_threads,
@@ -53,7 +53,7 @@ from effactor_interpreters.runtime.system.loop_thread import (
     outcome_of,
     result_of,
 )
-from effactor_interpreters.runtime.system.process_exit import ExitHook, LoopForExit
+from effactor_interpreters.runtime.threads.process_exit import ExitHook, LoopForExit
 from effactor_interpreters.runtime.turns.current_task import Steps, coroutine
 
 if TYPE_CHECKING:

@@ -19,12 +19,12 @@ from types import CoroutineType
 from typing import TYPE_CHECKING, Any, NamedTuple, cast
 
 from effactor.actors._ref import ActorRef, instead_of_ask
-from effactor_interpreters.runtime.asking.from_threads import ask_from_thread, try_ask_directly
 from effactor_interpreters.runtime.lifecycle.shutdown import has_deadline_ahead
 from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.thread_run import could_be_in_run
-from effactor_interpreters.runtime.system.interruptions import InterruptionCheck
-from effactor_interpreters.runtime.system.loop_thread import block_until_done
+from effactor_interpreters.runtime.threads.from_threads import ask_from_thread, try_ask_directly
+from effactor_interpreters.runtime.threads.interruptions import InterruptionCheck
+from effactor_interpreters.runtime.threads.loop_thread import block_until_done
 from effactor_interpreters.runtime.turns.current_task import running_loop
 
 if TYPE_CHECKING:

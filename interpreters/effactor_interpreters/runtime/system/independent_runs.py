@@ -16,8 +16,8 @@ from effactor.programs._names import name_of
 from effactor.programs._runs import other_call_error
 from effactor.programs._structure import is_program
 from effactor.topics._errors import Unencodable, unencodable_as
-from effactor_interpreters.fibers.discarded_programs import unrun_result
-from effactor_interpreters.fibers.exception_notes import log_lost_error
+from effactor_interpreters.fibers.diagnosis.discarded_programs import unrun_result
+from effactor_interpreters.fibers.diagnosis.exception_notes import log_lost_error
 from effactor_interpreters.fibers.scopes import AmongHandlers
 from effactor_interpreters.runtime.persistence.encoding import encoding_of
 from effactor_interpreters.runtime.state.chosen_ids import OwnId

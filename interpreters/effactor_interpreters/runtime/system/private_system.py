@@ -10,8 +10,6 @@ from effactor.actors._checks import check_spawn
 from effactor.actors._spawn_options import DEFAULT
 from effactor.actors._supervision import Directive, OneForOneStrategy
 from effactor_interpreters.runtime.actors.spawning import create, start_cell
-from effactor_interpreters.runtime.handling.dispatchers import dispatchers_of
-from effactor_interpreters.runtime.handling.thread_calls import ThreadCalls
 from effactor_interpreters.runtime.lifecycle.start_and_stop import stop_cell
 from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.system import System
@@ -22,6 +20,8 @@ from effactor_interpreters.runtime.system.assembly import (
     attach_standard_parts,
     default_world,
 )
+from effactor_interpreters.runtime.threads.dispatchers import dispatchers_of
+from effactor_interpreters.runtime.threads.thread_calls import ThreadCalls
 
 if TYPE_CHECKING:
     from effactor.actors._actor import Actor

@@ -15,8 +15,8 @@ from effactor.programs._again import Again, in_rounds
 from effactor.programs._exits import FailedWith, Succeeded
 from effactor.programs._program import Program
 from effactor.programs._structure import require_program
-from effactor_interpreters.fibers.context_variables import using_values
-from effactor_interpreters.fibers.discarded_programs import check_result
+from effactor_interpreters.fibers.context.variables import using_values
+from effactor_interpreters.fibers.diagnosis.discarded_programs import check_result
 from effactor_interpreters.runtime.lifecycle.finishing_runs import FinishingRuns
 from effactor_interpreters.runtime.lifecycle.join import call_when_stopped
 from effactor_interpreters.runtime.lifecycle.shutdown import shutdown_of
@@ -29,7 +29,7 @@ from effactor_interpreters.runtime.turns.turn import STOPPED
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor_interpreters.fibers.context_variables import Carried
+    from effactor_interpreters.fibers.context.variables import Carried
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.system import System
 

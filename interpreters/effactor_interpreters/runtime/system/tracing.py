@@ -1,4 +1,4 @@
-"""`trace_messages`: switch on OpenTelemetry. `fibers/context_propagation.py` has the design."""
+"""`trace_messages`: switch on OpenTelemetry. `fibers/context/propagation.py` has the design."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from effactor._internal.arguments import check_type
 from effactor._internal.lazy import lazy_module
-from effactor_interpreters.fibers.spans import Tracer
+from effactor_interpreters.fibers.context.spans import Tracer
 from effactor_interpreters.runtime.state.loop_checks import check_on_loop
 from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
 from effactor_interpreters.runtime.system.event_stream import EventListener

@@ -19,8 +19,8 @@ from effactor.actors._envelope import SendOptions
 from effactor.actors._errors import MailboxFull, MessageDropped, Unhandled
 from effactor.middleware._repeats import final_drop_of
 from effactor.topics._errors import Undecodable
-from effactor_interpreters.fibers.context_variables import using_values
-from effactor_interpreters.fibers.topic_spans import delivery_attributes
+from effactor_interpreters.fibers.context.topic_spans import delivery_attributes
+from effactor_interpreters.fibers.context.variables import using_values
 from effactor_interpreters.runtime.lifecycle.join import call_when_stopped
 from effactor_interpreters.runtime.lifecycle.shutdown_gate import context_inside
 from effactor_interpreters.runtime.state.chosen_ids import OwnId
@@ -32,7 +32,7 @@ if TYPE_CHECKING:
 
     from effactor.topics._broker import Batch
     from effactor.topics._topic import Subscription, Topic
-    from effactor_interpreters.fibers.context_variables import Carried
+    from effactor_interpreters.fibers.context.variables import Carried
     from effactor_interpreters.runtime.actors.actor_cell import ActorCell
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.topics.group_retries import Deliveries, MessageAttempts

@@ -28,12 +28,12 @@ from effactor.topics._broker import RELOAD_AFTER_GAP, BrokerBackend
 from effactor.topics._codecs import Encoded
 from effactor.topics._errors import Unencodable
 from effactor.topics._metadata import NO_METADATA
-from effactor_interpreters.fibers.context_variables import context_with
+from effactor_interpreters.fibers.context.variables import context_with
 from effactor_interpreters.runtime.lifecycle.shutdown import shutdown_of
 from effactor_interpreters.runtime.topics.subscriptions import Subscriptions
 from effactor_interpreters.storage.broadcast import MAX_TEXT
 from effactor_interpreters.storage.errors import StoreFailed
-from effactor_interpreters.storage.postgres_url import PostgresUrl
+from effactor_interpreters.storage.postgres.url import PostgresUrl
 from effactor_interpreters.storage.records import record_from
 
 if TYPE_CHECKING:
@@ -42,7 +42,7 @@ if TYPE_CHECKING:
     from effactor.topics._broker import Listener
     from effactor.topics._metadata import MessageMetadata
     from effactor.topics._topic import Key, Subscription, Topic
-    from effactor_interpreters.fibers.context_variables import Carried
+    from effactor_interpreters.fibers.context.variables import Carried
     from effactor_interpreters.runtime.state.system import System
 
 _FULL_TEXT: Final = 100_000  # we add no further message to a text of this many characters

@@ -16,7 +16,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, NamedTuple, cast
 
-from effactor_interpreters.fibers.endless_waits import EndlessWait, deadlock_of, waits_of
+from effactor_interpreters.fibers.diagnosis.endless_waits import EndlessWait, deadlock_of, waits_of
 from effactor_interpreters.runtime.asking.deadlocks import (
     Asked,
     Party,

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from enum import Enum
 from typing import TYPE_CHECKING, Final, NamedTuple, cast, override
 
-from effactor_interpreters.fibers.phrases import Phrase, phrase
+from effactor_interpreters.fibers.diagnosis.phrases import Phrase, phrase
 from effactor_interpreters.simulation.events.events import mention
 from effactor_interpreters.simulation.events.packet_words import readable_words
 

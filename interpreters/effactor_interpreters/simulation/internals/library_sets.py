@@ -38,7 +38,7 @@ from types import BuiltinFunctionType, CodeType, FunctionType, ModuleType
 from typing import TYPE_CHECKING, Any, Final, Self, override
 
 from effactor._internal.quoting import class_of
-from effactor_interpreters.fibers.user_code import is_stdlib_or_effactor, is_user_file
+from effactor_interpreters.fibers.diagnosis.user_code import is_stdlib_or_effactor, is_user_file
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator

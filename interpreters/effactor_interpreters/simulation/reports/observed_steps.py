@@ -23,7 +23,7 @@ from effactor.traces._steps import (
     index_steps,
     lane_of,
 )
-from effactor_interpreters.fibers.endless_waits import waits_of
+from effactor_interpreters.fibers.diagnosis.endless_waits import waits_of
 from effactor_interpreters.fibers.timer_labels import RunTimerLabel
 from effactor_interpreters.simulation.choices.script import unnumbered, without_digits
 from effactor_interpreters.simulation.events.events import SCENARIO

@@ -37,9 +37,9 @@ from effactor.traces._snapshot import (
     snapshot_of_fields,
     snapshot_of_text,
 )
+from effactor_interpreters.fibers.diagnosis.source_lines import frames_of, line_of
+from effactor_interpreters.fibers.diagnosis.user_code import is_user_file
 from effactor_interpreters.fibers.parallel import branch_in
-from effactor_interpreters.fibers.source_lines import frames_of, line_of
-from effactor_interpreters.fibers.user_code import is_user_file
 from effactor_interpreters.simulation.events.events import Firing, MessageArrival, TakingFromInbox
 from effactor_interpreters.simulation.events.replica_paths import unique_path
 from effactor_interpreters.simulation.internals.unwinding import dropping_quietly

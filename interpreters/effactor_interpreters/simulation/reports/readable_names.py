@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from effactor._internal.quoting import one_line
 from effactor.traces._record import on_replica
-from effactor_interpreters.fibers.phrases import (
+from effactor_interpreters.fibers.diagnosis.phrases import (
     OrderPhrase,
     PathMention,
     Phrase,

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Final
 
 from effactor._internal.quoting import one_line
 from effactor.traces._steps import SourceLine
-from effactor_interpreters.fibers.user_code import is_user_file
+from effactor_interpreters.fibers.diagnosis.user_code import is_user_file
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

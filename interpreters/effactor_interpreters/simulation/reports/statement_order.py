@@ -14,7 +14,7 @@ from collections import Counter
 from itertools import pairwise
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
 
-from effactor_interpreters.fibers.phrases import phrase
+from effactor_interpreters.fibers.diagnosis.phrases import phrase
 from effactor_interpreters.simulation.events.events import (
     SCENARIO,
     Firing,

@@ -12,8 +12,12 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from effactor.traces._steps import SourceLine
-from effactor_interpreters.fibers.source_lines import frames_of, line_of
-from effactor_interpreters.fibers.user_code import OWN_FOLDERS, is_stdlib_or_effactor, is_user_file
+from effactor_interpreters.fibers.diagnosis.source_lines import frames_of, line_of
+from effactor_interpreters.fibers.diagnosis.user_code import (
+    OWN_FOLDERS,
+    is_stdlib_or_effactor,
+    is_user_file,
+)
 
 if TYPE_CHECKING:
     import asyncio

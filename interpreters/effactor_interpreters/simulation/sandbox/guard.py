@@ -35,8 +35,8 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, NoReturn
 
 from effactor._internal.private_names import PYTHON, Defined, PrivateNames
-from effactor_interpreters.fibers.user_code import is_stdlib_or_effactor
-from effactor_interpreters.runtime.system import loop_thread
+from effactor_interpreters.fibers.diagnosis.user_code import is_stdlib_or_effactor
+from effactor_interpreters.runtime.threads import loop_thread
 from effactor_interpreters.simulation.internals.asyncio_internals import (
     check_asyncio,
     patch_locks,
@@ -45,18 +45,14 @@ from effactor_interpreters.simulation.internals.asyncio_internals import (
 from effactor_interpreters.simulation.internals.current import is_simulated, moved_to
 from effactor_interpreters.simulation.internals.library_sets import StableSet
 from effactor_interpreters.simulation.internals.patches import Patches
-from effactor_interpreters.simulation.sandbox import (
-    debugger,
-    io_of_bodies,
-    network,
-    time_and_random,
-)
+from effactor_interpreters.simulation.sandbox import debugger, io_of_bodies, time_and_random
 from effactor_interpreters.simulation.sandbox.escapes import AWAIT_IT, escape
 from effactor_interpreters.simulation.sandbox.loop import (
     current_loop,
     install_proxies,
     share_loop_with_tests,
 )
+from effactor_interpreters.simulation.sandbox.network import patches as network
 from effactor_interpreters.simulation.sandbox.threads import (
     locks,
     pools,

@@ -16,8 +16,8 @@ import sys
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from effactor._steps.scopes import PROGRAM_BODY, current_scope
-from effactor_interpreters.fibers.source_lines import line_of
-from effactor_interpreters.fibers.user_code import is_user_file
+from effactor_interpreters.fibers.diagnosis.source_lines import line_of
+from effactor_interpreters.fibers.diagnosis.user_code import is_user_file
 from effactor_interpreters.simulation.sandbox.body_frames import body_frame, module_of
 from effactor_interpreters.simulation.sandbox.escapes import escape
 

@@ -14,7 +14,7 @@ import os
 import sys
 from typing import TYPE_CHECKING, Final
 
-from effactor_interpreters.fibers.user_code import is_user_file
+from effactor_interpreters.fibers.diagnosis.user_code import is_user_file
 from effactor_interpreters.simulation.internals.current import is_simulated
 from effactor_interpreters.simulation.sandbox.body_frames import body_frame, module_of
 from effactor_interpreters.simulation.sandbox.escapes import escape

@@ -12,8 +12,8 @@ from asyncio import Future, Task
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
-from effactor_interpreters.fibers.source_lines import frames_of, line_of
-from effactor_interpreters.fibers.user_code import OWN_FOLDERS, is_user_file
+from effactor_interpreters.fibers.diagnosis.source_lines import frames_of, line_of
+from effactor_interpreters.fibers.diagnosis.user_code import OWN_FOLDERS, is_user_file
 from effactor_interpreters.simulation.internals.asyncio_internals import awaited_by
 
 if TYPE_CHECKING:

@@ -17,14 +17,14 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, final
 
-from effactor_interpreters.runtime.asking.from_threads import (
+from effactor_interpreters.runtime.state.handler_outcomes import WORK
+from effactor_interpreters.runtime.state.thread_run import could_be_in_run, may_have_run
+from effactor_interpreters.runtime.state.thread_turn import ThreadTurn, turn_of_thread
+from effactor_interpreters.runtime.threads.from_threads import (
     could_skip_loop,
     is_awaited_by_thread,
     is_message,
 )
-from effactor_interpreters.runtime.state.handler_outcomes import WORK
-from effactor_interpreters.runtime.state.thread_run import could_be_in_run, may_have_run
-from effactor_interpreters.runtime.state.thread_turn import ThreadTurn, turn_of_thread
 from effactor_interpreters.simulation.events.events import ReplyProxy
 
 if TYPE_CHECKING:

@@ -19,7 +19,7 @@ from effactor.programs._effects import Effect, Perform
 from effactor.programs._program import Program
 from effactor.programs._signals import Signal
 from effactor.topics._topic import Subscription, Topic
-from effactor_interpreters.fibers.stub_keys import name_of_key, why_never_called
+from effactor_interpreters.fibers.diagnosis.stub_keys import name_of_key, why_never_called
 
 if TYPE_CHECKING:
     from effactor_interpreters.simulation.world.record import RunRecord

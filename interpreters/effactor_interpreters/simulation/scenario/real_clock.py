@@ -29,10 +29,10 @@ from traceback import walk_stack, walk_tb
 from types import BuiltinFunctionType, FrameType, FunctionType, MethodType, ModuleType
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from effactor_interpreters.fibers.exception_notes import note
-from effactor_interpreters.fibers.source_lines import line_of
+from effactor_interpreters.fibers.diagnosis.exception_notes import note
+from effactor_interpreters.fibers.diagnosis.source_lines import line_of
+from effactor_interpreters.fibers.diagnosis.user_code import is_stdlib_or_effactor, is_user_file
 from effactor_interpreters.fibers.synchronous import SECOND
-from effactor_interpreters.fibers.user_code import is_stdlib_or_effactor, is_user_file
 from effactor_interpreters.simulation.internals.current import is_simulated
 
 if TYPE_CHECKING:

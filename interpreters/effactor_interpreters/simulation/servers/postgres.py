@@ -39,7 +39,7 @@ from graphlib import CycleError, TopologicalSorter
 from typing import TYPE_CHECKING, Any, ClassVar, Final, NamedTuple, TypeVar, override
 
 from effactor._internal.arguments import import_optional
-from effactor_interpreters.fibers.phrases import join_phrases, phrase
+from effactor_interpreters.fibers.diagnosis.phrases import join_phrases, phrase
 from effactor_interpreters.fibers.synchronous import SECOND
 from effactor_interpreters.simulation.choices.servers import WITHOUT_TLS
 from effactor_interpreters.simulation.events import not_tried
@@ -67,13 +67,13 @@ from effactor_interpreters.simulation.servers.sql_text import (
     short_sql,
 )
 from effactor_interpreters.simulation.world.commits import may_commit
-from effactor_interpreters.storage.postgres_connector import APPLICATION_NAME
+from effactor_interpreters.storage.postgres.connector import APPLICATION_NAME
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Sequence
 
     from effactor_interpreters.simulation.choices.servers import ServerUrl
-    from effactor_interpreters.simulation.sandbox.tcp import MemorySocket
+    from effactor_interpreters.simulation.sandbox.network.tcp import MemorySocket
     from effactor_interpreters.simulation.servers.connections import OpenConnections
 
 T = TypeVar("T")

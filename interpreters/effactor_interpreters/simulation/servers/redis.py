@@ -52,7 +52,7 @@ if TYPE_CHECKING:
 
     from effactor_interpreters.simulation.choices.servers import ServerUrl
     from effactor_interpreters.simulation.events.timers import SimulatedTimer
-    from effactor_interpreters.simulation.sandbox.tcp import MemorySocket
+    from effactor_interpreters.simulation.sandbox.network.tcp import MemorySocket
     from effactor_interpreters.simulation.servers.connections import OpenConnections
 
 _SEARCH_NAME: Final = b"effactor-search"

@@ -28,7 +28,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple
 
 from effactor.programs._names import brief
-from effactor_interpreters.fibers.phrases import phrase
+from effactor_interpreters.fibers.diagnosis.phrases import phrase
 from effactor_interpreters.simulation.choices.script import unnumbered
 from effactor_interpreters.simulation.events.events import creating_step, mention
 from effactor_interpreters.simulation.events.packets import News, Packet, Transfer, transfer_of

@@ -18,7 +18,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from effactor._internal.quoting import quoted
-from effactor_interpreters.fibers.phrases import phrase
+from effactor_interpreters.fibers.diagnosis.phrases import phrase
 from effactor_interpreters.simulation.events.events import (
     CANCEL,
     SCENARIO,

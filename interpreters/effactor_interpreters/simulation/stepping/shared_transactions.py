@@ -29,9 +29,9 @@ from effactor._internal.typevars import A
 from effactor_interpreters.simulation.servers.connections import current_connections
 from effactor_interpreters.simulation.servers.postgres import CHANNEL, PostgresWatchers
 from effactor_interpreters.simulation.stepping.outside import SimulatedDatabase
-from effactor_interpreters.storage.postgres_schema import DEFAULT_SCHEMA
+from effactor_interpreters.storage.postgres.schema import DEFAULT_SCHEMA
 from effactor_interpreters.storage.schema import REQUEST_COLUMNS
-from effactor_interpreters.storage.sqlite import run_transaction
+from effactor_interpreters.storage.sqlite.database import run_transaction
 from effactor_interpreters.storage.transactions import execute, lock
 
 if TYPE_CHECKING:

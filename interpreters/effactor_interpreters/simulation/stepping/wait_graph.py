@@ -23,12 +23,16 @@ from effactor.coordination._queue import QueueDone, QueueJoin
 from effactor.coordination._semaphore import SemaphoreAcquire, SemaphoreRelease
 from effactor.programs._program import Always, FlatMap
 from effactor_interpreters.fibers.coordination import WaitInLine
-from effactor_interpreters.fibers.endless_waits import EndlessWait, deadlock_of, waiter_name
+from effactor_interpreters.fibers.diagnosis.endless_waits import (
+    EndlessWait,
+    deadlock_of,
+    waiter_name,
+)
+from effactor_interpreters.fibers.diagnosis.phrases import join_phrases, phrase
+from effactor_interpreters.fibers.diagnosis.source_lines import frames_of, line_of
+from effactor_interpreters.fibers.diagnosis.user_code import is_user_file
 from effactor_interpreters.fibers.fork_and_join import ForkWait
 from effactor_interpreters.fibers.frames import ENSURE, RELEASE, branches_of, finalizer_in
-from effactor_interpreters.fibers.phrases import join_phrases, phrase
-from effactor_interpreters.fibers.source_lines import frames_of, line_of
-from effactor_interpreters.fibers.user_code import is_user_file
 from effactor_interpreters.runtime.asking.deadlocks import awaited_reply
 from effactor_interpreters.runtime.handling.task_fallback import TaskDriver
 from effactor_interpreters.runtime.state.envelope import unpack_item

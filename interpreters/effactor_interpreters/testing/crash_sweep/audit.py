@@ -36,8 +36,8 @@ from effactor._internal.quoting import class_of
 from effactor.programs._errors import RunStuck
 from effactor.programs._structure import is_program
 from effactor_interpreters.durable.machine.state_machine import Machine
-from effactor_interpreters.fibers.source_lines import line_of
-from effactor_interpreters.fibers.user_code import is_user_file
+from effactor_interpreters.fibers.diagnosis.source_lines import line_of
+from effactor_interpreters.fibers.diagnosis.user_code import is_user_file
 from effactor_interpreters.simulation.internals.patches import Patches
 from effactor_interpreters.simulation.sandbox.impure_bodies import (
     CLOCK,

@@ -14,8 +14,8 @@ from dis import opmap
 from inspect import CO_COROUTINE
 from typing import TYPE_CHECKING, Final, final
 
-from effactor_interpreters.fibers.source_lines import line_of
-from effactor_interpreters.fibers.user_code import OWN_FOLDERS, is_user_file
+from effactor_interpreters.fibers.diagnosis.source_lines import line_of
+from effactor_interpreters.fibers.diagnosis.user_code import OWN_FOLDERS, is_user_file
 from effactor_interpreters.simulation.internals.handles import SimulatedHandle
 
 if TYPE_CHECKING:

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, final
 from effactor._internal.quoting import class_of
 from effactor.programs._program import Block, Catch, FailWith, Lash
 from effactor_interpreters.durable.records.events import Reaction, TimeoutRank
-from effactor_interpreters.fibers.user_code import is_user_file
+from effactor_interpreters.fibers.diagnosis.user_code import is_user_file
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -60,7 +60,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.durable.machine.state_machine import Machine
     from effactor_interpreters.simulation.scenario.run import SimulatedRun
     from effactor_interpreters.simulation.scenario.simulation import Simulation
-    from effactor_interpreters.storage.needs import Need
+    from effactor_interpreters.storage.outbox.needs import Need
     from effactor_interpreters.testing.crash_sweep.points import PassedPoint
     from effactor_interpreters.testing.crash_sweep.subject import (
         Client,

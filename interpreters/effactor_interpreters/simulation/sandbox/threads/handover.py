@@ -31,7 +31,7 @@ from queue import Empty, SimpleQueue
 from types import CodeType
 from typing import Final, TypeAlias, override
 
-from effactor_interpreters.fibers.source_lines import line_of
+from effactor_interpreters.fibers.diagnosis.source_lines import line_of
 from effactor_interpreters.simulation.errors import EscapedEffect
 from effactor_interpreters.simulation.internals.current import is_suspended, moved_to
 

@@ -43,8 +43,8 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias, cast
 from weakref import ref
 
 from effactor._internal.private_names import PYTHON, Defined, PrivateNames, Used
-from effactor_interpreters.fibers.user_code import is_user_file
-from effactor_interpreters.runtime.system.loop_thread import JobsOfCaller
+from effactor_interpreters.fibers.diagnosis.user_code import is_user_file
+from effactor_interpreters.runtime.threads.loop_thread import JobsOfCaller
 from effactor_interpreters.simulation.internals.patches import Patches
 from effactor_interpreters.simulation.sandbox.threads.calls import ThreadWait
 from effactor_interpreters.simulation.sandbox.threads.lock_holders import LOCK, RLOCK, kind_of

@@ -24,7 +24,7 @@ from urllib.parse import parse_qs, unquote, urlsplit
 
 from effactor_interpreters.simulation.internals.patches import Patches
 from effactor_interpreters.simulation.sandbox.escapes import escape
-from effactor_interpreters.storage.sqlite_files import FileConnection
+from effactor_interpreters.storage.sqlite.files import FileConnection
 from effactor_interpreters.testing.races.comparing.databases.snapshots import (
     DatabaseAccessError,
     Snapshot,
@@ -164,7 +164,7 @@ class Connector:
         nothing.
 
         These patches are needed for as long as SQLite connections are unsafe to use after a fork.
-        See `storage/sqlite_files.py` for the reason and the upstream source.
+        See `storage/sqlite/files.py` for the reason and the upstream source.
         """
         self._names.clear()
         for cls in (sqlite3.Connection, sqlite3.Cursor):

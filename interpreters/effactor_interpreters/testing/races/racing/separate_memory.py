@@ -26,7 +26,7 @@ from types import CellType, FunctionType, ModuleType, SimpleNamespace
 from typing import Any, Final, TypeAlias
 
 from effactor._internal.quoting import class_of
-from effactor_interpreters.fibers.user_code import is_user_file
+from effactor_interpreters.fibers.diagnosis.user_code import is_user_file
 from effactor_interpreters.simulation.exploration.trials import without_gc
 
 _Holder: TypeAlias = Any

@@ -27,8 +27,8 @@ from functools import partial
 from itertools import groupby
 from typing import TYPE_CHECKING, Any, Final
 
-from effactor_interpreters.fibers.source_lines import frames_of
-from effactor_interpreters.fibers.user_code import is_user_file
+from effactor_interpreters.fibers.diagnosis.source_lines import frames_of
+from effactor_interpreters.fibers.diagnosis.user_code import is_user_file
 from effactor_interpreters.runtime.turns.current_task import current_tasks
 from effactor_interpreters.simulation.internals.asyncio_internals import switch_loop
 from effactor_interpreters.simulation.internals.handles import SimulatedHandle

@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any, Final, override
 
 from effactor_interpreters.simulation.internals.patches import Patches
-from effactor_interpreters.storage.sqlite_files import FileConnection
+from effactor_interpreters.storage.sqlite.files import FileConnection
 from effactor_interpreters.testing.races.comparing.databases.snapshots import (
     LOCK_TIMEOUT,
     MAX_ROWS,

@@ -1,0 +1,6 @@
+"""Context variables and OpenTelemetry. Interpreters add them; the engine imports none of this.
+
+* `variables`: which variables are the application's; the private context of a handler
+* `propagation`: how they follow messages and fibers (`propagate=`); the spans of programs
+* `spans`, `operation_spans`, `topic_spans`: the tracer; the spans of asks and calls; of topics
+"""

@@ -1,0 +1,449 @@
+"""`tell_threadsafe` and `ask_threadsafe`: send from other threads and other event loops.
+
+Each message is a callback that the system's loop is asked to call. A loop that closes silently
+drops its callbacks, so these objects notice in `__del__` that they were never finished.
+
+A simple message to an actor whose thread is in a `ThreadRun` needs no callback: the sender appends
+it to that run. It must not overtake one that is still on its way through the loop, so the mailbox
+counts those.
+
+If the sender is a handler in a thread, the message is sent in the name of its actor.
+
+A tell to a mailbox that blocks its senders waits only if that mailbox seems to be full. A thread
+must not need the event loop for each tell, because the loop may be waiting for that thread. If
+another sender takes the room first, the message waits for room, and its thread does not.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import weakref
+from concurrent.futures import Future
+from contextlib import suppress
+from dataclasses import dataclass, field
+from functools import partial
+from threading import get_ident
+from typing import TYPE_CHECKING, Any, Final, cast
+
+from effactor._internal.arguments import Duration
+from effactor._steps.scopes import get_current_scope
+from effactor._steps.work import unstored_work
+from effactor.actors._errors import ActorStopped, MailboxFull
+from effactor_interpreters.runtime.asking.ask import ask_nowait
+from effactor_interpreters.runtime.asking.asker import ask_seconds
+from effactor_interpreters.runtime.state.dead_letters import NOBODY, UNDELIVERED
+from effactor_interpreters.runtime.state.envelope import (
+    ACTS_FOR,
+    MessageEnvelope,
+    attributed_to_message,
+)
+from effactor_interpreters.runtime.state.held_sends import HELD_SENDS, try_hold
+from effactor_interpreters.runtime.state.loop_checks import check_not_forked
+from effactor_interpreters.runtime.state.mailbox import why_stopped
+from effactor_interpreters.runtime.state.replies import outcome
+from effactor_interpreters.runtime.state.runs import acting_as
+from effactor_interpreters.runtime.state.thread_run import could_be_in_run
+from effactor_interpreters.runtime.state.thread_turn import turn_of_thread
+from effactor_interpreters.runtime.threads.awaited_threads import (
+    job_of_this_thread,
+    watch_for_cycle,
+)
+from effactor_interpreters.runtime.threads.thread_futures import (
+    DirectReply,
+    FutureForThread,
+    wait_for_reply,
+)
+from effactor_interpreters.runtime.turns.current_task import running_loop
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from effactor.actors._envelope import MessageKind, SendOptions
+    from effactor_interpreters.runtime.state.cell import Cell
+    from effactor_interpreters.runtime.state.mailbox import MessageQueue
+
+_LOOP_CLOSED: Final = "cannot be reached: the event loop of its system is closed"
+
+_LONG_WAIT: Final = 10.0  # after this many seconds, the log names a thread that waits for room
+
+
+def tell_from_thread(cell: Cell, message: object, options: SendOptions | None = None) -> None:
+    """Send a message from any thread, by scheduling the tell on the system's event loop.
+
+    Raises:
+        ActorStopped: If the system's event loop is closed, or the actor stops while we wait.
+        MailboxFull: If we would have to wait for room on the thread of that event loop.
+        Deadlock: If the receiver waits for the calling thread.
+    """
+    if options is None and _try_append(cell, message, "tell"):
+        return
+    system = cell.system
+    check_not_forked(system, "tell_threadsafe")
+    if try_hold(cell, message, options):
+        return
+    if system.is_closed and not system.loop.is_closed():
+        # Record the dead letter here. If the process exits, the event loop may never run again.
+        system.dead_letter(message, cell.full_path, why_stopped(cell), NOBODY)
+        return
+    queue = cell.queue
+    capacity = None if queue is None else queue.blocking_capacity
+    if queue is None or capacity is None or system.loop.is_closed():
+        _call_on_actor_loop(
+            cell, "tell_threadsafe", message, _TellFromThread(cell, message, options)
+        )
+    elif len(queue.on_their_way) + queue.waiting < capacity:
+        _tell_to_blocking_mailbox(queue, message, options, None)
+    else:
+        _wait_for_room(queue, capacity, message, options)
+
+
+def try_ask_directly(cell: Cell, message: object) -> DirectReply | None:
+    """Append an ask without a timeout to the actor's run. Return None if nothing was sent."""
+    appended = _try_append(cell, message, "ask")
+    return None if isinstance(appended, bool) else appended
+
+
+def _try_append(cell: Cell, message: object, kind: MessageKind) -> DirectReply | bool:
+    """Append a message to the actor's run. Return False if it needs the event loop.
+
+    Otherwise return the future of an ask, or True for a tell.
+    """
+    queue = cell.queue
+    if queue is None or (run := queue.run) is None or queue.on_their_way:
+        return False
+    system = cell.system
+    if system.traced or system.closing or system.is_forked:
+        return False
+    if get_ident() == system.thread or system.loop.is_closed():
+        return False
+    # In these cases the sender's work may hold the message back, or give it an id or a cause. See
+    # `try_hold` and `new_envelope`.
+    if get_current_scope() is not None or unstored_work.get() is not None:
+        return False
+    if system.inheritable_state_count or ACTS_FOR.get() is not None or HELD_SENDS.get() is not None:
+        return False
+    envelope = MessageEnvelope(cell, message, kind, None, None, None)
+    reply = envelope.reply = DirectReply(cell, message) if kind == "ask" else None
+    turn = turn_of_thread()
+    if turn is not None and turn.cell.system is system:
+        envelope.attribute_to(turn.cell, turn.envelope)
+    return envelope.is_simple and run.try_append(envelope) and (reply or True)
+
+
+def _wait_for_room(
+    queue: MessageQueue, capacity: int, message: object, options: SendOptions | None
+) -> None:
+    """Block the calling thread until a mailbox that seems to be full has taken the message."""
+    cell = queue.cell
+    turn = turn_of_thread()
+    if turn is not None and turn.cell.system is cell.system:
+        turn.wait_for(partial(_tell_as_actor, cell, message, options))
+    elif cell.system.world.is_on_loop():
+        error = MailboxFull(cell.full_path, message, capacity)
+        error.add_note(
+            "tell_threadsafe cannot wait for room on the thread of the actor's event loop; write "
+            "await ref.tell(...)"
+        )
+        raise error
+    else:
+        accepted = Future[None]()
+        _tell_to_blocking_mailbox(queue, message, options, accepted)
+        accepted.result()
+
+
+async def _tell_as_actor(cell: Cell, message: object, options: SendOptions | None) -> None:
+    room = cell.send(message, options, None)
+    if room is not None:
+        await outcome(room)
+
+
+def _tell_to_blocking_mailbox(
+    queue: MessageQueue, message: object, options: SendOptions | None, accepted: Future[None] | None
+) -> None:
+    token = object()
+    queue.on_their_way.add(token)
+    try:
+        job = None if accepted is None else job_of_this_thread()
+        telling = _BlockingTellFromThread(queue, message, options, token, accepted, job)
+        _call_on_actor_loop(queue.cell, "tell_threadsafe", message, telling)
+    except BaseException:
+        queue.on_their_way.discard(token)
+        raise
+
+
+def _log_if_long(cell: Cell, room: asyncio.Future[None]) -> None:
+    """Log a long wait for *room*. It may be a deadlock that `watch_for_cycle` cannot see."""
+    system = cell.system
+    if system.world.is_simulated:
+        return  # a simulation reports by itself that nothing can run
+    text = (
+        "%s: tell_threadsafe has waited %g s for room in its mailbox; if its handler waits for "
+        "that thread, neither can continue, so let the thread return its results instead"
+    )
+    timer = system.loop.call_later(_LONG_WAIT, system.log.warning, text, cell.full_path, _LONG_WAIT)
+    room.add_done_callback(lambda _: timer.cancel())
+
+
+def ask_from_thread(
+    cell: Cell, message: object, timeout: Duration | None, options: SendOptions | None = None
+) -> Future[Any]:
+    """Send an ask from another thread. Cancelling the returned future cancels the ask.
+
+    Raises:
+        ActorStopped: If the system's event loop is closed.
+    """
+    check_not_forked(cell.system, "ask_threadsafe")
+    if running_loop() is cell.system.loop:
+        # The caller is on the actor's own event loop, which is a mistake. A simulation reports this
+        # with its own error when we schedule a call. Schedule a no-op to trigger that error,
+        # because we prefer it to the error below.
+        _call_on_actor_loop(cell, "ask_threadsafe", message, lambda: None)
+        raise RuntimeError(
+            f"ask_threadsafe: {cell.full_path} runs on this thread, so waiting for the future here "
+            "would block its reply; write await ref.ask(...)"
+        )
+    # Validate the timeout now, so that any error is raised in the caller's thread.
+    seconds = ask_seconds(cell.system, timeout, "ask_threadsafe")
+    if seconds is None and options is None:  # only the event loop has timers
+        reply = try_ask_directly(cell, message)
+        if reply is not None:
+            return reply
+    asking = _AskFromThread(cell, message, timeout, options)
+    if seconds is None:
+        asking.future_for_thread.wait_on_loop = partial(_wait_as, weakref.ref(asking))
+    asking.future_for_thread.add_done_callback(
+        partial(_forward_cancellation, cell, weakref.ref(asking))
+    )
+    _call_on_actor_loop(cell, "ask_threadsafe", message, asking)
+    return asking.future_for_thread
+
+
+async def _wait_as(asking: weakref.ref[_AskFromThread], asker: Cell) -> None:
+    ask = asking()
+    if ask is not None:
+        await ask.wait_as(asker)
+
+
+@dataclass(eq=False, repr=False, slots=True)
+class _TellFromThread:
+    """An event loop callback that sends a tell on behalf of another thread."""
+
+    _cell: Cell
+    _message: object
+    _options: SendOptions | None
+    _begun: bool = False
+
+    def __call__(self) -> None:
+        """Send the message. This runs on the event loop's thread."""
+        self._begun = True
+        cell = self._cell
+        try:
+            cell.tell_nowait(self._message, self._options)
+        except Exception as error:
+            # `tell` has already returned, so only a dead letter can report the error.
+            cell.system.dead_letter(self._message, cell.full_path, str(error))
+
+    def __del__(self) -> None:
+        """Record a dead letter if the loop closed without running this callback."""
+        if not self._begun:
+            cell = self._cell
+            cell.system.dead_letter(self._message, cell.full_path, _LOOP_CLOSED, _LOOP_CLOSED)
+
+
+@dataclass(eq=False, repr=False, slots=True)
+class _BlockingTellFromThread:
+    """An event loop callback that sends a tell to a mailbox whose senders wait for room.
+
+    Only the loop, and later the future for the room, refer to this object.
+    """
+
+    _queue: MessageQueue
+    _message: object
+    _options: SendOptions | None
+    _token: object  # stands for this message in `MessageQueue.on_their_way`
+    _accepted: Future[None] | None  # what the thread waits for, if it does
+    _job: Future[Any] | None  # the executor's job that the waiting thread runs, if any
+    _has_ended: bool = False
+
+    def __call__(self) -> None:
+        """Send the message. This runs on the event loop's thread."""
+        try:
+            room = self._queue.cell.send(self._message, self._options, None)
+        except Exception as error:
+            self._end(error)
+            return
+        finally:
+            self._queue.on_their_way.discard(self._token)
+        if room is None:
+            self._end(None)
+        else:
+            room.add_done_callback(self._on_room)
+            if self._accepted is not None:
+                _log_if_long(self._queue.cell, room)
+            if self._job is not None:
+                watch_for_cycle(self._job, self._queue.cell, room)
+
+    def _on_room(self, room: asyncio.Future[None]) -> None:
+        self._end(room.exception())
+
+    def _end(self, error: BaseException | None) -> None:
+        self._has_ended = True
+        cell = self._queue.cell
+        if self._accepted is None:
+            if error is not None:
+                cell.system.dead_letter(self._message, cell.full_path, str(error), UNDELIVERED)
+        elif error is None:
+            self._accepted.set_result(None)
+        else:
+            self._accepted.set_exception(error)
+
+    def __del__(self) -> None:
+        """Wake the thread, or record a dead letter, if the loop closed before we were done."""
+        if not self._has_ended:
+            self._end(ActorStopped(self._queue.cell.full_path, self._message, _LOOP_CLOSED))
+
+
+@dataclass(eq=False, repr=False)
+class _AskFromThread:
+    """An event loop callback that sends an ask on behalf of another thread.
+
+    Only the loop, and later the reply future, hold strong references to this object.
+    """
+
+    _cell: Cell
+    _message: object
+    _timeout: Duration | None
+    _options: SendOptions | None
+    future_for_thread: FutureForThread = field(default_factory=FutureForThread)
+    # A weak reference to the reply's future. If the loop closes early, this object must be freed,
+    # because its `__del__` wakes the waiting thread. So nothing may keep it alive in that case.
+    # `future_for_thread` refers to this object weakly for the same reason.
+    reply: weakref.ref[asyncio.Future[object]] | None = None
+
+    def __call__(self) -> None:
+        """Send the ask. This runs on the event loop's thread."""
+        if self.future_for_thread.cancelled():
+            # Confirm the cancellation, which wakes any thread in `concurrent.futures.wait`.
+            self.future_for_thread.set_running_or_notify_cancel()
+            return
+        try:
+            future = ask_nowait(self._cell, self._message, self._timeout, self._options)
+        except Exception as error:
+            # Pass the error to the calling thread, which would otherwise wait forever.
+            self._fail(error)
+            return
+        self.reply = weakref.ref(future)
+        future.add_done_callback(self._replied)
+        if self.future_for_thread.cancelled():
+            future.cancel()  # the other thread cancelled the ask while we were sending it
+
+    async def wait_as(self, asker: Cell) -> None:
+        """Wait for the outcome in a handler of *asker*. This runs on that actor's event loop."""
+        reply = None if self.reply is None else self.reply()
+        if reply is not None:
+            await wait_for_reply(self._cell, self._message, reply, asker)
+
+    def _replied(self, reply: asyncio.Future[object]) -> None:
+        if reply.cancelled():
+            self._fail(self._loop_closed_error())
+            return
+        error = reply.exception()
+        if error is not None:
+            self._fail(error)
+        elif self.future_for_thread.set_running_or_notify_cancel():
+            self.future_for_thread.set_result(reply.result())
+
+    def _fail(self, error: BaseException) -> None:
+        if self.future_for_thread.set_running_or_notify_cancel():
+            self.future_for_thread.set_exception(error)
+
+    def _loop_closed_error(self) -> ActorStopped:
+        delivered = self.reply is not None
+        path = self._cell.full_path
+        return ActorStopped(path, self._message, _LOOP_CLOSED, delivered=delivered)
+
+    def __del__(self) -> None:
+        """Fail the waiting thread's future if the loop closed before the reply arrived."""
+        if not self.future_for_thread.done():
+            self._fail(self._loop_closed_error())
+
+
+def _unwrapped(callback: object) -> object:
+    is_wrapped = isinstance(callback, partial) and callback.func is _call_as
+    return cast("partial[None]", callback).args[-1] if is_wrapped else cast("object", callback)
+
+
+def is_message(callback: object) -> bool:
+    """Return whether a callback of the event loop sends a thread's message."""
+    kinds = _TellFromThread | _BlockingTellFromThread | _AskFromThread
+    return isinstance(_unwrapped(callback), kinds)
+
+
+def could_skip_loop(callback: object) -> bool:
+    """Return whether a callback sends a message that its thread could have appended to a run."""
+    send = _unwrapped(callback)
+    if not isinstance(send, _TellFromThread | _AskFromThread) or send._options is not None:
+        return False
+    is_ask = isinstance(send, _AskFromThread)
+    if is_ask and send.future_for_thread.wait_on_loop is None:
+        return False  # it has a timeout
+    return could_be_in_run(send._cell, send._message)
+
+
+def is_awaited_by_thread(reply: object) -> bool:
+    """Return whether *reply* is the future of an ask for which `could_skip_loop` is true."""
+    callbacks: list[tuple[object, object]] = getattr(reply, "_callbacks", None) or []
+    return any(could_skip_loop(getattr(each, "__self__", None)) for each, _context in callbacks)
+
+
+def _forward_cancellation(
+    cell: Cell, asking: weakref.ref[_AskFromThread], future_for_thread: Future[Any]
+) -> None:
+    """If the other thread has cancelled its future, cancel the ask on the event loop."""
+    if not future_for_thread.cancelled():
+        return
+
+    def cancel() -> None:
+        ask = asking()
+        if ask is None or ask.reply is None:
+            return  # The ask has either finished, or will see the cancellation when it starts.
+        reply = ask.reply()
+        if reply is not None:
+            reply.cancel()
+
+    with suppress(RuntimeError, ActorStopped):  # if the loop is closed, there is nothing to cancel
+        cell.system.world.from_thread("ask_threadsafe", cancel)
+    # The actor's thread cannot see the cancellation yet, so it must not take the message.
+    queue = cell.queue
+    if queue is not None and (run := queue.run) is not None:
+        run.end_soon()
+
+
+def _call_on_actor_loop(
+    cell: Cell, what: str, message: object, function: Callable[[], None]
+) -> None:
+    turn = turn_of_thread()
+    if turn is not None and turn.cell.system is cell.system:
+        function = partial(_call_as, turn.cell, turn.envelope, function)
+    queue = cell.queue
+    if queue is not None and queue.has_own_thread:
+        token = object()
+        queue.on_their_way.add(token)
+        function = partial(_arrive, queue, token, function)
+    try:
+        cell.system.world.from_thread(what, function)
+    except RuntimeError as error:
+        raise ActorStopped(cell.full_path, message, _LOOP_CLOSED) from error
+
+
+def _arrive(queue: MessageQueue, token: object, send: Callable[[], None]) -> None:
+    try:
+        send()
+    finally:
+        queue.on_their_way.discard(token)
+
+
+def _call_as(sender: Cell, cause: MessageEnvelope | None, function: Callable[[], None]) -> None:
+    """Send in the name of a handler. In a `ThreadRun`, its thread may be at a later message."""
+    with acting_as(sender), attributed_to_message(sender, cause):
+        function()

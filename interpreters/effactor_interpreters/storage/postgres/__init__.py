@@ -1,0 +1,21 @@
+"""Postgres: how we connect to a server, and how our transactions run on it.
+
+* `database`: the timeouts of statements and stalled transactions; which transactions are repeated
+* `url`: reads the text of a URL, and our own options, such as `pool_size`
+* `options`: the options of libpq, and which of them we refuse
+* `destination`: completes a URL by its service and the environment
+* `earlier_address`: the database that commit 0cfd336ad has used for a URL
+* `connector`: tries the hosts of a URL, each for its own time; names our sessions
+* `sessions`: terminates the sessions of paused processes, and those that we have abandoned
+* `migrations`: the scripts that create and migrate the tables; the wait for their locks
+* `pool`: hands out connections in order; aborts broken ones; copes with a full server
+* `batches`: which callers share a transaction, and when each runs alone after all
+* `hints`: LISTEN and NOTIFY, which wake other processes before their next poll
+* `schema`: puts our tables into a schema of their own
+* `lockstep`: makes one transaction out of many, which share their round trips
+* `server_clock`: follows the clock of the server, on which the outbox has its times
+* `broadcast`: the notifications that carry topics for `broker=`; their pings, and the refusal of
+  poolers
+
+Does not belong here: the SQL of actors and runs, which is written once for all databases.
+"""
