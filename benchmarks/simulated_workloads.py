@@ -9,7 +9,7 @@ from contextlib import closing
 from dataclasses import dataclass
 from typing import Final
 
-from benchmarks.clusters.nodes import Endpoint, Words, start
+from benchmarks.bugs.clusters.nodes import Endpoint, Words, start
 from effactor import Actor, ActorRef, Do, Message, free_ask, handler, program
 from effactor.errors import AskFailed
 from effactor.faults import Faults

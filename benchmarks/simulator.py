@@ -1,6 +1,6 @@
 """The simulator, on one core: schedules in a second, and what a run and a choice cost.
 
-What it takes to find bugs is measured by `python -m benchmarks.actorbugs`.
+What it takes to find bugs is measured by `python -m benchmarks.bugs.actorbugs`.
 """
 
 from __future__ import annotations

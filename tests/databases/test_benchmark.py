@@ -1,4 +1,4 @@
-"""The scenarios of `benchmarks/databases` still run. `make bench` does the long searches."""
+"""The scenarios of `benchmarks/bugs/databases` still run. `make bench` does the long searches."""
 
 from __future__ import annotations
 
@@ -6,9 +6,9 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from benchmarks.databases import searching
-from benchmarks.databases.deployment import deployed
-from benchmarks.databases.scenarios import SCENARIOS, Scenario
+from benchmarks.bugs.databases import searching
+from benchmarks.bugs.databases.deployment import deployed
+from benchmarks.bugs.databases.scenarios import SCENARIOS, Scenario
 from effactor.interpreters import simulate
 
 if TYPE_CHECKING:

@@ -6,9 +6,9 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from benchmarks.bugs.stacks.catalogue import STACKS, Outcome, Stack
+from benchmarks.bugs.stacks.searching import Result, search
 from benchmarks.durable import in_a_process
-from benchmarks.stacks.catalogue import STACKS, Outcome, Stack
-from benchmarks.stacks.searching import Result, search
 
 if TYPE_CHECKING:
     from pathlib import Path

@@ -1,7 +1,7 @@
 """A shop with ten checkouts and four rivals. Each of its three races can be switched on.
 
-Unlike the tests of `benchmarks/large_tests`, its workflows affect each other: they share a cache of
-prices.
+Unlike the tests of `benchmarks/bugs/large_tests`, its workflows affect each other: they share a
+cache of prices.
 """
 
 from __future__ import annotations

@@ -6,8 +6,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Literal
 
-from benchmarks.actorbugs.bug import Scenario
-from benchmarks.actorbugs.tables import table
+from benchmarks.bugs.actorbugs.bug import Scenario
+from benchmarks.bugs.actorbugs.tables import table
 from effactor.interpreters import explore
 
 AIM = 0.95

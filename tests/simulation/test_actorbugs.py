@@ -9,11 +9,11 @@ import pytest
 from effort import SEED, scaled, seeds
 from simulation.shrunk_failures import Shrunk, by_result, share
 
-from benchmarks.actorbugs import BUGS, Bug, Kind
-from benchmarks.actorbugs.__main__ import main
-from benchmarks.actorbugs.searching import Search
-from benchmarks.actorbugs.tables import by_program, by_strategy
-from benchmarks.actorbugs.timeouts import Outdated
+from benchmarks.bugs.actorbugs import BUGS, Bug, Kind
+from benchmarks.bugs.actorbugs.__main__ import main
+from benchmarks.bugs.actorbugs.searching import Search
+from benchmarks.bugs.actorbugs.tables import by_program, by_strategy
+from benchmarks.bugs.actorbugs.timeouts import Outdated
 from effactor.errors import ActorStopped
 from effactor.interpreters import explore, replay, simulate
 

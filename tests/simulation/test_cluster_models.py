@@ -11,10 +11,10 @@ from unittest.mock import Mock
 import pytest
 from effort import SEED, scaled
 
-from benchmarks.actorbugs import Bug
-from benchmarks.clusters import nodes, on_tcp
-from benchmarks.clusters.catalogue import HELD_OUT, MODELS
-from benchmarks.heartbeats.figures import ORDERS, first_failure, twin_of
+from benchmarks.bugs.actorbugs import Bug
+from benchmarks.bugs.clusters import nodes, on_tcp
+from benchmarks.bugs.clusters.catalogue import HELD_OUT, MODELS
+from benchmarks.bugs.heartbeats.figures import ORDERS, first_failure, twin_of
 from effactor import ActorRef
 from effactor.errors import Violation
 from effactor.interpreters import Simulation, explore, simulate

@@ -5,10 +5,10 @@ from __future__ import annotations
 import pytest
 from effort import SEED, scaled
 
-from benchmarks.actorbugs import BUGS, Bug, Scenario
-from benchmarks.heartbeats.catalogue import BESIDE_HEARTBEATS, MODELS
-from benchmarks.heartbeats.figures import first_failure, twin_of
-from benchmarks.heartbeats.small_tests import SMALL_TESTS
+from benchmarks.bugs.actorbugs import BUGS, Bug, Scenario
+from benchmarks.bugs.heartbeats.catalogue import BESIDE_HEARTBEATS, MODELS
+from benchmarks.bugs.heartbeats.figures import first_failure, twin_of
+from benchmarks.bugs.heartbeats.small_tests import SMALL_TESTS
 from effactor.interpreters import explore
 
 each = pytest.mark.parametrize("bug", [*MODELS, *BESIDE_HEARTBEATS], ids=lambda bug: bug.name)

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from benchmarks.heartbeats.catalogue import BESIDE_HEARTBEATS, MODELS
+from benchmarks.bugs.heartbeats.catalogue import BESIDE_HEARTBEATS, MODELS
 from effactor import Actor, ActorRef, ActorSystem, Do, free_sleep, free_tell, program, virtual
 from effactor.interpreters import Simulation, SimulationFailure, explore, replay, simulate
 from effactor_interpreters.simulation.reports.facts import RacingPoints
@@ -23,7 +23,7 @@ from effactor_interpreters.simulation.shrinking import racers as racer_search
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from benchmarks.actorbugs import Bug
+    from benchmarks.bugs.actorbugs import Bug
 
 pytestmark = pytest.mark.search
 

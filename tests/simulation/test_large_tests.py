@@ -17,15 +17,15 @@ import pytest
 from effort import SEED
 from simulation import large_shop as shop
 
-from benchmarks.large_tests.figures import (
+from benchmarks.bugs.large_tests.figures import (
     named_in,
     names_every_culprit,
     names_no_bystander,
     names_only_culprits,
 )
-from benchmarks.large_tests.planted import RACES, PlantedTest, Race, plant
-from benchmarks.large_tests.styles import STYLES
-from benchmarks.large_tests.timed import TIMED_RACES, TIMED_STYLES
+from benchmarks.bugs.large_tests.planted import RACES, PlantedTest, Race, plant
+from benchmarks.bugs.large_tests.styles import STYLES
+from benchmarks.bugs.large_tests.timed import TIMED_RACES, TIMED_STYLES
 from effactor import Do, gather, program
 from effactor.durable import Durable
 from effactor.interpreters import Simulation, SimulationFailure, explore, replay

@@ -13,7 +13,7 @@ import pytest
 from effort import seeds
 from simulation.generated import MAX_DELAY, generated
 
-from benchmarks.heartbeats.small_tests import SMALL_TESTS, two_askers
+from benchmarks.bugs.heartbeats.small_tests import SMALL_TESTS, two_askers
 from effactor import Actor, ActorRef, free_ask, free_tell
 from effactor.errors import NonDeterminism
 from effactor.faults import Faults

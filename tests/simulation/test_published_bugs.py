@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from benchmarks.published_bugs.__main__ import Result, Search
+from benchmarks.bugs.published_bugs.__main__ import Result, Search
 
 PASSES = Search(1000, "")
 

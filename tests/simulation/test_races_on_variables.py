@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from benchmarks.actorbugs import atomicity
+from benchmarks.bugs.actorbugs import atomicity
 from effactor import Actor, Do, actormethod, free_ask, program
 from effactor.interpreters import explore, simulate
 from effactor_interpreters.simulation.reports.observer import StepObserver, VariableUse

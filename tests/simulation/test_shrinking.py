@@ -12,7 +12,7 @@ from simulation.generated import MAX_DELAY
 from simulation.rarities import measured, rare
 from simulation.shrunk_failures import share
 
-from benchmarks.actorbugs.deadlocks import dining_philosophers_5
+from benchmarks.bugs.actorbugs.deadlocks import dining_philosophers_5
 from effactor import Do, free_sleep, free_tell, gather, program
 from effactor.errors import Deadlock, Livelock, Violation
 from effactor.faults import Faults

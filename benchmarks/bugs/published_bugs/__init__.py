@@ -1,0 +1,1 @@
+"""Concurrency bugs of published libraries: `python -m benchmarks.bugs.published_bugs`."""

@@ -1,1 +1,0 @@
-"""Concurrency bugs of published libraries: `python -m benchmarks.published_bugs`."""
