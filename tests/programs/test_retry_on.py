@@ -1,4 +1,7 @@
-"""`retry(on=...)` in each interpreter. `tests/durable/test_blocking_clients.py` has stuck runs."""
+"""`retry(on=...)` in each interpreter.
+
+`tests/durable/engines/test_blocking_clients.py` has stuck runs.
+"""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """`free_run_child`, `free_start`, `Limit` and `free_progress` where nothing is stored.
 
-`tests/durable/test_children_and_limits.py` has what they do alike on all engines.
+`tests/durable/engines/test_children_and_limits.py` has what they do alike on all engines.
 """
 
 from __future__ import annotations

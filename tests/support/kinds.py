@@ -55,8 +55,8 @@ NEED_LIBRARIES: Final = (
     "tests/databases/test_used_cursors.py",
     "tests/docs/test_fragments_of_passwords.py",
     "tests/durable/durable_agents",
-    "tests/durable/test_marked_secrets.py",
-    "tests/durable/test_no_text_of_requests.py",
+    "tests/durable/monitoring/test_marked_secrets.py",
+    "tests/durable/monitoring/test_no_text_of_requests.py",
     "tests/storage/test_hostile_roles.py",
 )
 """`make test` does not install what these import. In the gate, other tests fail without it."""
