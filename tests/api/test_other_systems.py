@@ -32,7 +32,7 @@ from effactor.traces import Trace
 from effactor_interpreters.durable.records.damage import EARLIEST_TIME
 from effactor_interpreters.durable.records.events import LATEST_TIME
 from effactor_interpreters.simulation.drivers import libpq
-from effactor_interpreters.simulation.servers.links import connect_to
+from effactor_interpreters.simulation.servers.proxies import connect_to
 
 ROOT: Final = Path(__file__).parents[2]
 CODE_PAGES: Final = ["cp1252", "cp437", "ascii"]

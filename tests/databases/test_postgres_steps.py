@@ -19,7 +19,7 @@ from effactor.errors import Deadlock, EscapedEffect, NonDeterminism
 from effactor.faults import Faults
 from effactor.interpreters import explore, replay, simulate
 from effactor.testing import cancel_anywhere
-from effactor_interpreters.simulation.servers import links
+from effactor_interpreters.simulation.servers import proxies
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine, Generator
@@ -533,7 +533,7 @@ def test_a_lock_from_outside_ends_the_search_and_is_named(
 ) -> None:
     async def scenario() -> None:
         async with connected(url) as connection:
-            monkeypatch.setattr(links, "REPLY_TIMEOUT", 0.5)
+            monkeypatch.setattr(proxies, "REPLY_TIMEOUT", 0.5)
             await connection.execute("DELETE FROM account")
 
     with (

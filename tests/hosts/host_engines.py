@@ -90,10 +90,10 @@ def on_hosts(body: Body) -> Callable[[Run], None]:
     return test
 
 
-def link_of(system: ActorSystem, path: str) -> Any:
-    """Return the link to the host of an actor."""
+def connection_of(system: ActorSystem, path: str) -> Any:
+    """Return the connection to the host of an actor."""
     proxy: Any = system_of(system).cells[path].actor
-    return proxy.link
+    return proxy.connection
 
 
 async def killer(
@@ -101,7 +101,7 @@ async def killer(
 ) -> Callable[[], None]:
     """Return a function that kills the host of an actor, without telling its home."""
     process = await pid
-    host = link_of(system, ref.path).host
+    host = connection_of(system, ref.path).host
     if isinstance(host, SimulatedHost):  # it has no process of its own
         return host.kill
     return lambda: os.kill(process, signal.SIGKILL)

@@ -14,7 +14,7 @@ from typing import Any
 from unittest.mock import patch
 
 import pytest
-from hosts.host_engines import engine, killer, link_of, on_hosts
+from hosts.host_engines import connection_of, engine, killer, on_hosts
 from hosts.placed_actors import (
     NEWS,
     PID,
@@ -116,7 +116,7 @@ async def test_a_program_places_an_actor_which_keeps_the_name_of_its_class(
     ref = await system.run_free(free_spawn(Counter, dispatcher="far"))
     assert ref.name.startswith("Counter#")
     assert await system.run_free(free_ask(ref, Add(3))) == 3
-    assert link_of(system, ref.path) is not None
+    assert connection_of(system, ref.path) is not None
     with pytest.raises(Unhandled, match=f"/home{ref.path}"):
         await system.ask(ref.path, "what")
     assert await ref.ask(Add(0)) == 3
@@ -295,7 +295,7 @@ async def test_watch_stop_and_join_work_in_both_directions(system: ActorSystem) 
 async def test_refs_work_between_the_home_and_all_hosts(system: ActorSystem) -> None:
     near = await system.spawn(Counter, "near", mailbox=MemoryMailbox(5))
     one, two = [await system.spawn(Counter, dispatcher="far") for _ in range(2)]
-    assert link_of(system, one.path) is not link_of(system, two.path)
+    assert connection_of(system, one.path) is not connection_of(system, two.path)
     child = await one.ask(Do(lambda actor: actor.spawn(Counter, "child", dispatcher="far")))
     assert child.path == f"{one.path}/child"
     assert await child.ask(PID) == await one.ask(PID)
@@ -320,7 +320,7 @@ async def test_the_parent_of_a_placed_actor_is_the_ref_at_home(system: ActorSyst
 @on_hosts
 async def test_a_pool_has_a_worker_on_each_host(system: ActorSystem) -> None:
     ref = await system.spawn(pool(Counter, 2), "pool", dispatcher="far")
-    assert link_of(system, "/pool/1") is not link_of(system, "/pool/2")
+    assert connection_of(system, "/pool/1") is not connection_of(system, "/pool/2")
     assert min(await asyncio.gather(ref.ask(Add(1)), ref.ask(Add(1)))) == 1
 
 
@@ -689,7 +689,7 @@ async def test_a_killed_host_loses_the_running_ask_and_the_state_but_no_messages
 
 
 @on_hosts
-async def test_the_calls_that_a_link_serves_are_interrupted_when_it_ends(
+async def test_the_calls_that_a_connection_serves_are_interrupted_when_it_ends(
     system: ActorSystem,
 ) -> None:
     ref, _ = await placed(system)

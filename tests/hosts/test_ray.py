@@ -21,7 +21,7 @@ from waiting import until
 from effactor import Actor, ActorRef, ActorSystem, pool
 from effactor.errors import AskLost
 from effactor.hosts import RayHosts
-from effactor_interpreters.runtime.state.hosts import LinkPacket
+from effactor_interpreters.runtime.state.hosts import HostPacket
 
 ROOT = Path(__file__).parents[2]
 
@@ -118,7 +118,7 @@ async def test_results_that_overtake_each_other_are_received_in_the_order_of_the
     actor.poll.remote = polled.get
     actor.exchange.remote.return_value = exchanged.get()
     host = handle_class()(Mock(), actor, 1)
-    host.send(LinkPacket(b"request", []))
+    host.send(HostPacket(b"request", []))
     polled.put_nowait((1, [b"second"]))
     polled.put_nowait((2, [b"third"]))
     await until(polled.empty)

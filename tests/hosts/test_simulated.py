@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 from common import between_messages
 from effort import SEED, scaled
-from hosts.host_engines import link_of
+from hosts.host_engines import connection_of
 from hosts.placed_actors import Account, Add, Counter, Do, Hooked
 
 from effactor import Actor, ActorSystem, AskFailed, free_spawn, pool
@@ -43,7 +43,7 @@ def test_wherever_a_host_ends_each_ask_ends_and_one_at_most_is_lost(actor: Any) 
 
     async def scenario(sim: Simulation) -> None:
         ref = await sim.system.spawn(actor, "a", dispatcher="process")
-        host = link_of(sim.system, "/a" if actor is Counter else "/a/1").host
+        host = connection_of(sim.system, "/a" if actor is Counter else "/a/1").host
 
         async def kill() -> None:
             await ref.ask(Add(0))
@@ -137,7 +137,7 @@ def test_a_host_that_ends_during_a_restart_costs_no_messages(
         waiting = [ref.ask_nowait(Add(1)) for _ in range(2)]
         for _ in range(2):
             await asyncio.sleep(1)
-            link_of(sim.system, "/a").kill()
+            connection_of(sim.system, "/a").kill()
         return await asyncio.gather(*waiting)
 
     assert passes(scenario) == [11, 12]
@@ -149,17 +149,17 @@ def test_a_host_that_ends_between_a_reply_and_its_saving_leaves_the_stored_state
         async with ActorSystem(dispatchers={"far": ProcessHosts(1)}, store="actors.db") as system:
             ref = await system.spawn(Account, "ada")
             await ref.ask(Add(5))
-            link = link_of(system, "/ada")
-            forward = link.forward
+            connection = connection_of(system, "/ada")
+            forward = connection.forward
 
             def end_and_kill(end: Any, *outcome: Any) -> None:
                 end(*outcome)
-                link.kill()
+                connection.kill()
 
             def forward_once(end: Any, *what: Any, **options: Any) -> Any:
                 return forward(partial(end_and_kill, end), *what, **options)
 
-            link.forward = forward_once
+            connection.forward = forward_once
             await asyncio.gather(ref.ask(Add(1)), return_exceptions=True)
             return await ref.ask(Add(0))
 

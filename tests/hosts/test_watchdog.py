@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from hosts.host_engines import link_of
+from hosts.host_engines import connection_of
 from waiting import until
 
 from effactor import Actor, ActorRef, ActorSystem
@@ -258,7 +258,7 @@ def test_a_spawn_avoids_a_host_in_its_grace_period() -> None:
         await hung.stop("now")
         await asyncio.sleep(1)
         new = await spawn(system)
-        assert link_of(system, new.path) is link_of(system, healthy.path)
+        assert connection_of(system, new.path) is connection_of(system, healthy.path)
 
     simulated(body, size=2)
 
@@ -267,25 +267,25 @@ def test_a_host_gets_spawns_again_when_its_work_has_ended_within_the_grace_perio
     async def body(system: ActorSystem) -> None:
         slow = await spawn(system)
         await spawn(system)
-        link = link_of(system, slow.path)
+        connection = connection_of(system, slow.path)
         await slow.tell(3)
         await asyncio.sleep(1)
         await slow.stop("now")
         await slow.join()
         new = await spawn(system)
-        assert link_of(system, new.path) is link
+        assert connection_of(system, new.path) is connection
 
     simulated(body, size=2)
 
 
-def test_the_links_of_replaced_hosts_are_forgotten() -> None:
+def test_the_connections_of_replaced_hosts_are_forgotten() -> None:
     async def body(system: ActorSystem) -> None:
         ref = await spawn(system)
         for _ in range(5):
             with pytest.raises(AskLost):
                 await ref.ask(1000)
             await asyncio.sleep(100)
-        assert len(dispatchers_of(system_of(system)).placements["process"].links) <= 2
+        assert len(dispatchers_of(system_of(system)).placements["process"].connections) <= 2
 
     simulated(body, handler_timeout=3)
 
@@ -297,7 +297,7 @@ async def test_a_host_that_holds_its_gil_is_replaced_after_stop_now(engine: Any)
         neighbor = await spawn(system)
         pid = await neighbor.ask("pid")
         await hung.tell("hold the GIL")
-        await until(lambda: link_of(system, "/hung").watchdog.work)
+        await until(lambda: connection_of(system, "/hung").watchdog.work)
         waiting = neighbor.ask_nowait("pid")
         spawning = asyncio.ensure_future(spawn(system))
         await hung.stop("now")
@@ -317,19 +317,19 @@ async def test_a_blocked_host_gets_no_spawn_and_is_not_killed_for_the_stop_of_an
     system = ActorSystem(dispatchers={"process": ProcessHosts(2, grace_period=0.2)})
     try:
         busy, healthy, idle, _ = [await spawn(system) for _ in range(4)]
-        link = link_of(system, busy.path)
+        connection = connection_of(system, busy.path)
         await busy.tell(tmp_path / "gate")
-        await until(lambda: link.watchdog.work)
+        await until(lambda: connection.watchdog.work)
         await busy.tell(0)
         new = await spawn(system)
-        assert link_of(system, new.path) is link_of(system, healthy.path)
+        assert connection_of(system, new.path) is connection_of(system, healthy.path)
         await idle.stop("now")
-        await until(lambda: idle.path in link.watchdog.work)
-        assert link.watchdog.in_grace_period == 0
+        await until(lambda: idle.path in connection.watchdog.work)
+        assert connection.watchdog.in_grace_period == 0
         (tmp_path / "gate").write_text("open")
         await idle.join()
         later = await spawn(system)
-        assert link_of(system, later.path) is link
+        assert connection_of(system, later.path) is connection
     finally:
         await system.shutdown(timeout=0)
 
@@ -355,7 +355,7 @@ async def test_stop_now_ends_a_constructor_and_an_on_stopped_that_block_their_ho
     async with ActorSystem(dispatchers={"process": engine(2, grace_period=0.2)}) as system:
         spawning = asyncio.ensure_future(spawn(system, HungConstructor, "new"))
         old = await spawn(system, HungStop)
-        await until(lambda: link_of(system, "/new").watchdog.work)
+        await until(lambda: connection_of(system, "/new").watchdog.work)
         await system.actors()["/new"].stop("now")
         await old.stop("now")
         await asyncio.wait_for(old.join(), 20)

@@ -2,7 +2,7 @@
 
 A *placed* actor is one whose object lives on a host. Its mailbox, supervision, watchers,
 middleware, pool and stop policy stay in the system that spawned it, which we call its *home*. The
-connection between the home and a host is a *link*.
+home has one *connection* to each host.
 
 In the home process:
 
@@ -17,7 +17,7 @@ On the host:
 
 Between them:
 
-* `calls`: remote procedure calls over a pipe, their cancellation, and the end of the link
+* `calls`: remote procedure calls over a pipe, their cancellation, and the end of the connection
 * `messages`: messages, streamed replies and refs, which are sent as such calls
 * `pickling`: how values, refs and classes defined in a script are pickled
 * `copied_errors`: how exceptions are sent, even if they cannot be pickled

@@ -1,4 +1,4 @@
-"""`CallLink`: remote procedure calls between two processes, in both directions over one pipe.
+"""`CallConnection`: remote procedure calls between two processes, in both directions over one pipe.
 
 Invariants:
 
@@ -6,11 +6,11 @@ Invariants:
 * Calls start in the order in which they were made, because the `do_*` methods are not coroutines.
 * Each frame is pickled separately, so an unpicklable value fails only its own call.
 * Everything sent during one event loop iteration goes out as one batch.
-* When the link ends, the calls that it is serving are interrupted.
+* When the connection ends, the calls that it is serving are interrupted.
 * A finished call's data may be large, so it is freed without waiting for garbage collection.
 
-Rejected: heartbeats, leases and reconnection. A broken link never recovers, and it is the engine
-(child processes or Ray) that detects the break.
+Rejected: heartbeats, leases and reconnection. A broken connection never recovers, and it is the
+engine (child processes or Ray) that detects the break.
 """
 
 from __future__ import annotations
@@ -29,9 +29,9 @@ from typing import (
     override,
 )
 
+from effactor_interpreters.hosts.packets import pack, unpack
 from effactor_interpreters.hosts.pickling import Copier
-from effactor_interpreters.runtime.state.hosts import LinkPacket
-from effactor_interpreters.runtime.state.packets import pack, unpack
+from effactor_interpreters.runtime.state.hosts import HostPacket
 from effactor_interpreters.runtime.state.replies import Wait, settle
 
 if TYPE_CHECKING:
@@ -105,10 +105,10 @@ class Answer(Wait):
 
     __slots__ = ("interrupt", "is_optional", "number", "outcome", "scope", "via")
 
-    def __init__(self, via: CallLink, number: int) -> None:
+    def __init__(self, via: CallConnection, number: int) -> None:
         super().__init__(None, "a call")
         self.cell: Waiter | None = self
-        self.via: CallLink = via
+        self.via: CallConnection = via
         self.number: int = number
         self.outcome: Outcome = "refused"  # the outcome to report if the call fails
         # If true, an unpicklable result is sent as None instead of failing the call.
@@ -150,15 +150,15 @@ class Answer(Wait):
         self.scope = None
 
     @override
-    def link(self) -> None:
+    def edge(self) -> None:
         """Return None, because the caller that waits for this answer is in another process.
 
-        Deadlock detection calls `link` to find out who waits for whom, and does not look beyond
+        Deadlock detection calls `edge` to find out who waits for whom, and does not look beyond
         this process.
         """
 
 
-class CallLink:
+class CallConnection:
     """One end of a pipe. Calling *name* runs the method `do_<name>` at the other end."""
 
     is_on_host: ClassVar[bool]
@@ -220,7 +220,7 @@ class CallLink:
         self.call(PendingCall(end), name, *arguments)
 
     def connection_error(self) -> ConnectionError:
-        """Create the exception for an operation that failed because the link is down."""
+        """Create the exception for an operation that failed because the connection is down."""
         return ConnectionError(self.loss_reason)
 
     def put(self, kind: _FrameKind, number: int, value: object, *, borrows: bool = False) -> None:
@@ -266,13 +266,13 @@ class CallLink:
         batch: list[_Frame] = unpack(packet)
         for kind, number, data, buffers in batch:
             if kind == "call":
-                self._serve(number, LinkPacket(data, buffers))
+                self._serve(number, HostPacket(data, buffers))
             elif number in self.calls:
-                self._take_reply(kind, number, LinkPacket(data, buffers))
+                self._take_reply(kind, number, HostPacket(data, buffers))
         return True
 
     def end(self) -> None:
-        """Mark the link as lost, fail all outgoing calls, and interrupt all incoming calls."""
+        """Mark the connection as lost, fail all outgoing calls, and interrupt all incoming calls."""
         self.is_lost = True
         while self.calls:
             oldest = next(iter(self.calls))
@@ -282,7 +282,7 @@ class CallLink:
                 answer.interrupt(CallCancellation())
             settle(answer)
 
-    def _take_reply(self, kind: Literal["item"] | Outcome, number: int, packet: LinkPacket) -> None:
+    def _take_reply(self, kind: Literal["item"] | Outcome, number: int, packet: HostPacket) -> None:
         try:
             value = self.copier.load(packet)
         except TypeError as error:
@@ -300,7 +300,7 @@ class CallLink:
         outlets = self.calls[number].outlets or {}
         return outlets[name]
 
-    def _serve(self, number: int, packet: LinkPacket) -> None:
+    def _serve(self, number: int, packet: HostPacket) -> None:
         """Dispatch an incoming call to its `do_*` method.
 
         The method either returns the result, or returns the `Answer` that it was given to show that

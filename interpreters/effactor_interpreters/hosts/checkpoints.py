@@ -8,8 +8,8 @@ Invariants:
 * A subtask that runs on a host, or is sent from one, gets its keys but stores nothing. This lets
   any agent run on a host.
 
-Rejected: storing checkpoints remotely, over the link. Each outcome would have to be both pickled
-and encoded, and either could fail after the call has had its effect.
+Rejected: storing checkpoints remotely, over the connection. Each outcome would have to be both
+pickled and encoded, and either could fail after the call has had its effect.
 """
 
 from __future__ import annotations
@@ -29,9 +29,9 @@ if TYPE_CHECKING:
     from effactor._steps.checkpoints import CheckpointId
     from effactor._steps.progress import ProgressAttempt
     from effactor.programs._exits import Exit
-    from effactor_interpreters.hosts.calls import Answer, CallLink
+    from effactor_interpreters.hosts.calls import Answer, CallConnection
     from effactor_interpreters.runtime.state.envelope import MessageEnvelope
-    from effactor_interpreters.runtime.state.hosts import LinkPacket
+    from effactor_interpreters.runtime.state.hosts import HostPacket
 
 
 # ---------------------------------------------------------------- idempotency keys
@@ -88,14 +88,14 @@ class ScopeOfProxy:
         self._scope.counts.update(counts)
 
 
-def packed_encoding(link: CallLink) -> LinkPacket | str:
+def packed_encoding(connection: CallConnection) -> HostPacket | str:
     """Pickle the system's codec and renames, which a host needs to compute the same keys.
 
     If they cannot be pickled, return the error message instead.
     """
-    encoding = encoding_of(link.system)
+    encoding = encoding_of(connection.system)
     try:
-        return link.copier.dump((encoding.renames, dict(encoding.codec._conversions)))
+        return connection.copier.dump((encoding.renames, dict(encoding.codec._conversions)))
     except TypeError as error:
         return str(error)
 
@@ -108,9 +108,9 @@ class HomeEncoding(Encoding):
     transferred, only checkpoints fail, because nothing else needs the hashes.
     """
 
-    def __init__(self, link: CallLink, packed: LinkPacket | str) -> None:
+    def __init__(self, connection: CallConnection, packed: HostPacket | str) -> None:
         super().__init__(None, None)
-        self._link = link
+        self._connection = connection
         self._packed = packed
 
     @cached_property
@@ -119,7 +119,7 @@ class HomeEncoding(Encoding):
         try:
             if isinstance(self._packed, str):
                 raise TypeError(self._packed)
-            renames, conversions = self._link.copier.load(self._packed)
+            renames, conversions = self._connection.copier.load(self._packed)
         except TypeError as error:
             raise TypeError(
                 f"checkpoint: on a host it needs a copy of the system's codec and renames: {error}"

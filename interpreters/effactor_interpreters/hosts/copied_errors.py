@@ -25,13 +25,13 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from effactor_interpreters.hosts.pickling import Copier
-    from effactor_interpreters.runtime.state.hosts import LinkPacket
+    from effactor_interpreters.runtime.state.hosts import HostPacket
 
 
 class _ErrorPart(NamedTuple):
     """One separately pickled part of an exception: an argument, an attribute or the cause."""
 
-    packet: LinkPacket | None  # None if the value cannot be pickled
+    packet: HostPacket | None  # None if the value cannot be pickled
     omission: Omission  # the placeholder to use if pickling or unpickling fails
 
 
@@ -41,7 +41,7 @@ class _ErrorState(NamedTuple):
     A value that occurs twice is pickled only once.
     """
 
-    cls: LinkPacket
+    cls: HostPacket
     arguments: list[_ErrorPart]
     attributes: dict[str, _ErrorPart]
     text: str
@@ -50,7 +50,7 @@ class _ErrorState(NamedTuple):
 class CopiedError(NamedTuple):
     """An exception in the form in which it is sent to another process."""
 
-    content: _ErrorState | LinkPacket | None  # a `LinkPacket` if it was pickled as a whole
+    content: _ErrorState | HostPacket | None  # a `HostPacket` if it was pickled as a whole
     cause: _ErrorPart | None
     notes: Sequence[str]
     summary: str  # "ClassName: message"
@@ -63,7 +63,7 @@ def copy_error(error: BaseException, copier: Copier) -> CopiedError:
         raise TypeError("an exception contains itself")
     parts = take_apart(error)
     writer = _PartWriter(error, copier)
-    content: _ErrorState | LinkPacket | None = None
+    content: _ErrorState | HostPacket | None = None
     copier.open_errors.append(error)
     try:
         with suppress(TypeError):
@@ -90,7 +90,7 @@ class _PartWriter:
         # The exception's arguments, attributes and causes pickled so far, by `id(value)`.
         self._parts: dict[int, _ErrorPart] = {}
 
-    def content(self, parts: ExceptionParts) -> _ErrorState | LinkPacket:
+    def content(self, parts: ExceptionParts) -> _ErrorState | HostPacket:
         """Pickle the class, the arguments and the attributes, or raise a TypeError."""
         error = self._error
         cls = parts.cls
@@ -149,7 +149,7 @@ class _PartReader:
         # The values unpickled so far, by the `id` of their `_ErrorPart`.
         self._values: dict[int, object] = {}
 
-    def error(self, content: _ErrorState | LinkPacket | None) -> BaseException | None:
+    def error(self, content: _ErrorState | HostPacket | None) -> BaseException | None:
         if content is None:
             return None
         if not isinstance(content, _ErrorState):

@@ -19,10 +19,10 @@ from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, final, overri
 from effactor_interpreters.fibers.context.variables import using_values
 from effactor_interpreters.hosts.calls import CallResult, PendingCall
 from effactor_interpreters.hosts.checkpoints import packed_encoding
-from effactor_interpreters.hosts.messages import CellProxy, MessageLink, settle_from_future
+from effactor_interpreters.hosts.messages import CellProxy, MessageConnection, settle_from_future
 from effactor_interpreters.hosts.watchdog import Watchdog
 from effactor_interpreters.runtime.actors.finding import receiver
-from effactor_interpreters.runtime.state.hosts import link_of
+from effactor_interpreters.runtime.state.hosts import connection_of
 from effactor_interpreters.runtime.state.replies import settle
 from effactor_interpreters.runtime.threads.dispatchers import dispatchers_of
 from effactor_interpreters.runtime.topics.system_topics import topics_of
@@ -35,7 +35,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.hosts.calls import Answer
     from effactor_interpreters.hosts.placed_actors import ActorProxy
     from effactor_interpreters.runtime.state.cell import Cell
-    from effactor_interpreters.runtime.state.hosts import Hosts, LinkPacket, RunningHost
+    from effactor_interpreters.runtime.state.hosts import HostPacket, Hosts, RunningHost
     from effactor_interpreters.runtime.state.system import System
 
 _NUMBERS_PER_HOST: Final = 1_000_000
@@ -53,7 +53,7 @@ class HomeSettings(NamedTuple):
     ask_timeout: float | None
     dispatchers_of_hosts: list[str]
     first_number: int  # where the host's incarnation numbers and task ids start
-    encoding: LinkPacket | str  # the pickled codec settings, or an error message
+    encoding: HostPacket | str  # the pickled codec settings, or an error message
 
 
 class HostPublication(NamedTuple):
@@ -69,7 +69,7 @@ class HostPublication(NamedTuple):
 
 
 @final
-class ToHost(MessageLink):
+class ToHost(MessageConnection):
     """The connection to one host process, which also starts and stops that process."""
 
     is_on_host = False
@@ -240,15 +240,15 @@ class ToHost(MessageLink):
         if cell is not None:
             return cell.ref
         path = ref.path
-        link: ToHost | None = None
+        connection: ToHost | None = None
         # Find the host by walking up the actor's ancestors, because a child lives on the same host
         # as its parent.
-        while path and link is None:
+        while path and connection is None:
             path = path.rpartition("/")[0]
             ancestor = self.system.cells.get(path)
             if ancestor is not None:
-                link = link_of(ancestor.actor)
-        return CellProxy(link or self, ref).ref
+                connection = connection_of(ancestor.actor)
+        return CellProxy(connection or self, ref).ref
 
     @override
     def owner(self, ref: ActorRef[Any]) -> Cell | None:

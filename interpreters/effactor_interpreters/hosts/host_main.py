@@ -21,7 +21,7 @@ from multiprocessing import spawn
 from typing import Final
 
 from effactor_interpreters.hosts.socket_pipe import SocketEnds, SocketPipe
-from effactor_interpreters.runtime.state.hosts import LinkPacket
+from effactor_interpreters.runtime.state.hosts import HostPacket
 
 IGNORED_SIGNALS: Final = (signal.SIGINT, signal.SIGTERM)
 """The signals that a host process ignores.
@@ -119,5 +119,5 @@ async def _serve(pipe: SocketPipe) -> None:
     # Imported here, because it needs the optional dependency cloudpickle.
     from effactor_interpreters.hosts.host import run_host
 
-    pipe.send(LinkPacket(b"", []))  # an empty packet tells the parent that we have started
+    pipe.send(HostPacket(b"", []))  # an empty packet tells the parent that we have started
     await run_host(pipe)

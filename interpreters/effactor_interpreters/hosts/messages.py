@@ -16,12 +16,13 @@ from effactor.actors._envelope import CancellationToken, SendOptions
 from effactor.actors._errors import AskLost
 from effactor.actors._ref import ActorRef
 from effactor_interpreters.fibers.context.spans import Tracer
-from effactor_interpreters.hosts.calls import CallCancellation, CallLink, PendingCall
+from effactor_interpreters.hosts.calls import CallCancellation, CallConnection, PendingCall
 from effactor_interpreters.hosts.checkpoints import RefusedCheckpoints
 from effactor_interpreters.hosts.progress import ProgressReceiver, RemoteProgress
 from effactor_interpreters.runtime.actors.finding import missing_actor_error
 from effactor_interpreters.runtime.actors.remote_cell import RemoteCell
 from effactor_interpreters.runtime.asking.streamed_reply import produce
+from effactor_interpreters.runtime.backlog.stale_asks import start_expiry_timer
 from effactor_interpreters.runtime.lifecycle import start_and_stop
 from effactor_interpreters.runtime.lifecycle.join import when_stopped
 from effactor_interpreters.runtime.lifecycle.start_and_stop import stop_cell
@@ -34,7 +35,6 @@ from effactor_interpreters.runtime.state.envelope import (
     item_of,
     reply_or_delivery,
 )
-from effactor_interpreters.runtime.state.mailbox import start_expiry_timer
 from effactor_interpreters.runtime.state.runs import acting_as
 from effactor_interpreters.runtime.state.system_messages import StopRequest
 from effactor_interpreters.runtime.system.scheduled_messages import Tick
@@ -208,8 +208,8 @@ class _StreamReceiver:
             self._work.restart_timeout()
 
 
-class MessageLink(CallLink):
-    """A `CallLink` that can also deliver actor messages."""
+class MessageConnection(CallConnection):
+    """A `CallConnection` that can also deliver actor messages."""
 
     def owner(self, ref: ActorRef[Any]) -> Cell | None:
         """Find the actor that should receive a message which the other process sent to *ref*."""
@@ -297,7 +297,7 @@ class MessageLink(CallLink):
             envelope.stream = RemoteOutlet(
                 answer, "stream", forwarded.stream_credits, follows=forwarded.follows_events
             )
-        # `trail` links a message to its parent task. Discard any trail that the new envelope has
+        # `trail` ties a message to its parent task. Discard any trail that the new envelope has
         # picked up in this process, and use only the one that came with the message.
         envelope.trail = None
         if forwarded.make_trail is not None:
@@ -423,17 +423,19 @@ class CellProxy(RemoteCell):
 
     __slots__ = ("_link", "_target")
 
-    def __init__(self, link: MessageLink, target: ActorRef[Any]) -> None:
-        super().__init__(self._forward, link.system, f"/{link.system.name}{target.path}")
+    def __init__(self, connection: MessageConnection, target: ActorRef[Any]) -> None:
+        super().__init__(
+            self._forward, connection.system, f"/{connection.system.name}{target.path}"
+        )
         self.ref: ActorRef[Any] = ActorRef(target.path, target.incarnation, self)
         self.mailbox: Any = deque()  # always empty: messages are forwarded immediately
-        self._link = link
+        self._connection = connection
         self._target = target if target.incarnation is None else self.ref
 
     def _forward(self, envelope: MessageEnvelope) -> None:
         reply = reply_or_delivery(envelope)
         message = envelope.message
-        link = self._link
+        connection = self._connection
 
         def end(result: CallResult) -> None:
             if result.outcome == "value":
@@ -443,21 +445,23 @@ class CellProxy(RemoteCell):
             elif result.outcome == "refused":
                 replies.reject(reply, result.value)
             else:
-                replies.reject(reply, AskLost(self.full_path, message, link.loss_reason))
+                replies.reject(reply, AskLost(self.full_path, message, connection.loss_reason))
 
-        number = link.forward(end, envelope, "send", self._target, message, envelope.may_wait)
+        number = connection.forward(end, envelope, "send", self._target, message, envelope.may_wait)
         if not reply.done():
-            replies.when_settled(reply, partial(link.cancel, number, interrupts_handler=False))
+            replies.when_settled(
+                reply, partial(connection.cancel, number, interrupts_handler=False)
+            )
 
     @override
     def accept(self, item: Any) -> None:
         if isinstance(item, StopRequest):
             sender = self.system.actor_or_run()
             by = sender.ref if isinstance(sender, Cell) else None
-            self._link.post("stop", self._target, item.mode, by)
+            self._connection.post("stop", self._target, item.mode, by)
         elif isinstance(item, Tick):
             call = PendingCall(partial(self._ticked, item))
-            self._link.call(call, "tick", self._target, item.message)
+            self._connection.call(call, "tick", self._target, item.message)
         else:
             super().accept(item)
 
@@ -478,7 +482,7 @@ class CellProxy(RemoteCell):
         if self.extras_if_made is None:
             self.extras_if_made: CellExtras | None = CellExtras()
             self.system.loop.call_soon(
-                self._link.call, PendingCall(self._ended), "join", self._target
+                self._connection.call, PendingCall(self._ended), "join", self._target
             )
         return self.extras_if_made
 

@@ -1,4 +1,4 @@
-"""`LinkPacket`: a pickle whose large buffers travel out of band, and are not copied into it.
+"""`HostPacket`: a pickle whose large buffers travel out of band, and are not copied into it.
 
 Protocol 5 offers this only to objects that ask for it, such as arrays, and not to `bytes` and
 `bytearray`. But a pickler passes a large `bytes` or `bytearray` to `write` unchanged, directly
@@ -21,7 +21,7 @@ import io
 import pickle
 from typing import TYPE_CHECKING, Any, Final, final
 
-from effactor_interpreters.runtime.state.hosts import Buffer, LinkPacket
+from effactor_interpreters.runtime.state.hosts import Buffer, HostPacket
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -79,8 +79,8 @@ class PacketWriter:
         else:
             self._buffers.append(copy_of(buffer))
 
-    def packet(self) -> LinkPacket:
-        return LinkPacket(b"".join(self._chunks), self._buffers)
+    def packet(self) -> HostPacket:
+        return HostPacket(b"".join(self._chunks), self._buffers)
 
 
 def _opcode_of(value: bytes | bytearray) -> bytes:
@@ -93,14 +93,14 @@ def _opcode_of(value: bytes | bytearray) -> bytes:
     return pickle.BINBYTES8 + size.to_bytes(8, "little")
 
 
-def pack(packets: object) -> LinkPacket:
+def pack(packets: object) -> HostPacket:
     """Pickle a structure that contains packets into one packet, without copying their buffers."""
     writer = PacketWriter(borrows=True)
     pickle.Pickler(writer, PROTOCOL, buffer_callback=writer.buffer_callback).dump(packets)
     return writer.packet()
 
 
-def unpack(packet: LinkPacket) -> Any:
+def unpack(packet: HostPacket) -> Any:
     """Unpickle a packet. The result shares the packet's buffers instead of copying them."""
     return pickle.loads(packet.data, buffers=packet.buffers)  # noqa: S301 - the ends trust each other
 

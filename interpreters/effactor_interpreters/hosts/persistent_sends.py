@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from effactor.actors._envelope import MiddlewareContext, Next, SendOptions
     from effactor.programs._program import AnyProgram
     from effactor.topics._topic import Key, Topic
-    from effactor_interpreters.hosts.calls import CallLink
+    from effactor_interpreters.hosts.calls import CallConnection
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.envelope import MessageEnvelope
     from effactor_interpreters.runtime.state.held_sends import SendCollector, TimerRequest
@@ -54,8 +54,8 @@ class SendsFromHost:
 class PassSendsHome(Middleware):
     """Middleware on a host that forwards a persistent actor's sends to the parent process."""
 
-    def __init__(self, link: CallLink) -> None:
-        self._link = link
+    def __init__(self, connection: CallConnection) -> None:
+        self._connection = connection
 
     @override
     async def on_receive(self, ctx: MiddlewareContext, message: object, next_fn: Next) -> object:
@@ -65,7 +65,10 @@ class PassSendsHome(Middleware):
         if not envelope.call:
             return await next_fn(ctx, message)
         digest = encoding_of(envelope.cell.system).values.loose_digest(envelope.message)
-        with holding_sends(_SendsOfCall(self._link, envelope)), numbering_asks(envelope, digest):
+        with (
+            holding_sends(_SendsOfCall(self._connection, envelope)),
+            numbering_asks(envelope, digest),
+        ):
             return await next_fn(ctx, message)
 
 
@@ -73,10 +76,10 @@ class PassSendsHome(Middleware):
 class _SendsOfCall:
     """A `SendCollector` that forwards each send. Unpicklable sends raise `TypeError`."""
 
-    def __init__(self, link: CallLink, envelope: MessageEnvelope) -> None:
+    def __init__(self, connection: CallConnection, envelope: MessageEnvelope) -> None:
         self.sender: Cell = envelope.cell
         self.is_open: bool = True
-        self._link = link
+        self._connection = connection
         self._call = envelope.call
 
     def tell(self, receiver: Cell, message: object, options: SendOptions | None) -> None:
@@ -105,7 +108,7 @@ class _SendsOfCall:
         self._pass_home(partial(_collect_at_home, methodcaller("delete_state")))
 
     def _pass_home(self, send: Send) -> None:
-        self._link.put_item(self._call, "sends", send)
+        self._connection.put_item(self._call, "sends", send)
 
 
 def _collect_at_home(change: Callable[[SendCollector], None]) -> None:

@@ -22,12 +22,12 @@ from effactor._internal.quoting import quoted
 from effactor.actors._ref import ActorRef, Unbound
 from effactor.actors._virtual import Address
 from effactor_interpreters.hosts.copied_errors import CopiedError, copy_error, rebuild_error
+from effactor_interpreters.hosts.packets import PROTOCOL, PacketWriter, unpack
 from effactor_interpreters.runtime.asking.streamed_reply import END
-from effactor_interpreters.runtime.state.packets import PROTOCOL, PacketWriter, unpack
 
 if TYPE_CHECKING:
-    from effactor_interpreters.hosts.calls import CallLink
-    from effactor_interpreters.runtime.state.hosts import LinkPacket
+    from effactor_interpreters.hosts.calls import CallConnection
+    from effactor_interpreters.runtime.state.hosts import HostPacket
 
 ClassTable: TypeAlias = dict[int, object]
 """The non-importable classes that have been exchanged with the other process, keyed by number."""
@@ -44,8 +44,8 @@ classes and errors read it, because pickle cannot pass them any context.
 class Copier:
     """Pickles and unpickles values for one connection to another process."""
 
-    def __init__(self, link: CallLink) -> None:
-        self.link: CallLink = link
+    def __init__(self, connection: CallConnection) -> None:
+        self.connection: CallConnection = connection
         self.classes: ClassTable = {}
         # Whether both ends use the same `classes` dict, as they do in the simulator.
         self.shares_classes: bool = False
@@ -55,7 +55,7 @@ class Copier:
 
     def dump(
         self, value: object, *, borrows: bool = False, whole: BaseException | None = None
-    ) -> LinkPacket:
+    ) -> HostPacket:
         """Pickle a value, or raise a TypeError.
 
         Args:
@@ -75,7 +75,7 @@ class Copier:
             ) from None
         return writer.packet()
 
-    def load(self, packet: LinkPacket) -> Any:
+    def load(self, packet: HostPacket) -> Any:
         """Unpickle a value, or raise a TypeError."""
         outer = _CURRENT_COPIER.set(self)
         try:
@@ -90,7 +90,7 @@ class Copier:
         if new_classes:
             self.classes.update(new_classes)
             self.confirm(list(new_classes))
-            self.link.post("confirm", list(new_classes))
+            self.connection.post("confirm", list(new_classes))
         return value
 
     def confirm(self, numbers: list[int]) -> None:
@@ -122,7 +122,7 @@ class _Pickler(_CLOUDPICKLE.Pickler):  # type: ignore[misc, name-defined]  # clo
         if is_unimportable_class(value):
             # Hosts use negative class numbers, so the numbers chosen by the two processes never
             # collide.
-            own_number = -id(value) if copier.link.is_on_host else id(value)
+            own_number = -id(value) if copier.connection.is_on_host else id(value)
             number = copier.confirmed.get(id(value), own_number)
             copier.classes[number] = value
             if copier.shares_classes or id(value) in copier.confirmed:
@@ -133,7 +133,7 @@ class _Pickler(_CLOUDPICKLE.Pickler):  # type: ignore[misc, name-defined]  # clo
 
 def _reduced_ref(copier: Copier, ref: ActorRef[Any]) -> object:
     binding = ref._binding
-    system = copier.link.system
+    system = copier.connection.system
     if type(binding) is Address:
         return ActorRef, (ref.path, None, binding)
     if getattr(binding, "system", system) is not system:
@@ -148,7 +148,7 @@ def _error(copied: CopiedError) -> BaseException:
 
 
 def _ref(path: str, incarnation: int | None) -> ActorRef[Any]:
-    return _CURRENT_COPIER.get().link.bind(ActorRef(path, incarnation, Unbound(path)))
+    return _CURRENT_COPIER.get().connection.bind(ActorRef(path, incarnation, Unbound(path)))
 
 
 def _class(number: int) -> object:

@@ -65,7 +65,7 @@ class HostPlacement:
         self._system = system
         self._hosts = hosts
         self.size: int = hosts.size or system.world.cores()
-        self.links: list[ToHost] = []  # includes hosts that are still shutting down
+        self.connections: list[ToHost] = []  # includes hosts that are still shutting down
         self._classes: dict[object, type[ActorProxy]] = {}
 
     def proxy_factory(
@@ -100,27 +100,31 @@ class HostPlacement:
 
         The returned host might still be starting.
         """
-        self.links = [link for link in self.links if not link.task.done()]
-        usable = [link for link in self.links if link.is_usable]
-        has_free_host = any(not link.proxies and not _may_hang(link) for link in usable)
+        self.connections = [
+            connection for connection in self.connections if not connection.task.done()
+        ]
+        usable = [connection for connection in self.connections if connection.is_usable]
+        has_free_host = any(
+            not connection.proxies and not _may_hang(connection) for connection in usable
+        )
         if len(usable) < self.size and not has_free_host:
-            self.links.append(ToHost(self._system, self._hosts))
-            return self.links[-1]
-        return min(usable, key=lambda link: (_may_hang(link), len(link.proxies)))
+            self.connections.append(ToHost(self._system, self._hosts))
+            return self.connections[-1]
+        return min(usable, key=lambda connection: (_may_hang(connection), len(connection.proxies)))
 
     def end(self) -> None:
         """Tell all hosts to exit, without waiting for them."""
-        for link in self.links:
-            link.close()
+        for connection in self.connections:
+            connection.close()
 
     async def wait(self) -> None:
         """Wait until all hosts have run their exit hooks and exited."""
-        if self.links:
-            await asyncio.wait([link.task for link in self.links])
+        if self.connections:
+            await asyncio.wait([connection.task for connection in self.connections])
 
 
-def _may_hang(link: ToHost) -> bool:
-    return link.is_blocked or link.watchdog.in_grace_period > 0
+def _may_hang(connection: ToHost) -> bool:
+    return connection.is_blocked or connection.watchdog.in_grace_period > 0
 
 
 @final
@@ -131,14 +135,16 @@ class _RemoteHandler(asyncio.Future[CallResult]):
     actually ended.
     """
 
-    def __init__(self, link: ToHost, path: str, message: object, envelope: MessageEnvelope) -> None:
-        super().__init__(loop=link.system.loop)
+    def __init__(
+        self, connection: ToHost, path: str, message: object, envelope: MessageEnvelope
+    ) -> None:
+        super().__init__(loop=connection.system.loop)
         self.is_cancelled = False
         self.from_host = SendsFromHost()
-        self._link = link
+        self._connection = connection
         self._cell = envelope.handled_by
-        self._work = link.watchdog.watch(path, "a handler", is_taken=True)
-        self._number = link.forward(
+        self._work = connection.watchdog.watch(path, "a handler", is_taken=True)
+        self._number = connection.forward(
             self._end,
             envelope,
             "handle",
@@ -158,7 +164,7 @@ class _RemoteHandler(asyncio.Future[CallResult]):
         if self.done():
             return False
         self.is_cancelled = True
-        self._link.cancel(self._number, interrupts_handler=True)
+        self._connection.cancel(self._number, interrupts_handler=True)
         if self._cell.killed is not None:
             self._work.stop_now()
         return True
@@ -195,7 +201,7 @@ class ActorProxy(Actor[Any]):
         # before startup completes.
         self._early_hooks: list[_HookCall] = []
         self._forget_end: Callable[[], None] | None = None
-        self.link: ToHost | None = None  # set while the actor has an object on a host
+        self.connection: ToHost | None = None  # set while the actor has an object on a host
         self._mode: HowToStop = "now"  # how to stop the actor's children on the host
         self._loss_reason = "the host has ended"
 
@@ -217,13 +223,13 @@ class ActorProxy(Actor[Any]):
         configuration = cast("Configuration", front.configuration)
         concurrency = configuration.props.concurrency or 1
         self._forget_end = call_when_stopped(cell, lambda _: self._leave())
-        link = await self._assign_host()
+        connection = await self._assign_host()
         arguments = self._factory, cell.ref, self.context.parent, concurrency
         # The host has just replied, so it is not blocked and will pick up this call immediately.
-        call = link.call_watched(
+        call = connection.call_watched(
             cell.ref.path, "the constructor", "create", *arguments, is_taken=True
         )
-        created: CreatedObject = link.value_of(await call)
+        created: CreatedObject = connection.value_of(await call)
         self._policy = created.stop_policy
         self._check_class(created.kind, configuration.props)
         cell.actor.__class__ = self._placement.proxy_class(created.kind)
@@ -236,8 +242,8 @@ class ActorProxy(Actor[Any]):
             topics = [*created.kind.__effactor_behavior__.topics, *created.subscriptions]
             cell.system.parts.get(Topics).subscribe_all(front, topics)
         for hook in self._early_hooks:
-            await self._call_hook(link, hook)
-        return link
+            await self._call_hook(connection, hook)
+        return connection
 
     async def _assign_host(self) -> ToHost:
         """Assign this actor to a host, and wait until the host has started.
@@ -246,17 +252,17 @@ class ActorProxy(Actor[Any]):
         """
         path = self._own.ref.path
         while True:
-            link = self._placement.choose()
-            self.link = link
-            link.proxies[path] = self
-            await link.ready()
-            if not link.watchdog.work or await link.responds():
+            connection = self._placement.choose()
+            self.connection = connection
+            connection.proxies[path] = self
+            await connection.ready()
+            if not connection.watchdog.work or await connection.responds():
                 break
-            link.proxies.pop(path, None)
+            connection.proxies.pop(path, None)
         # Remove any leftover object with this path. An earlier proxy may have ended without waiting
         # for its object to stop.
-        await link.ask("remove", path, "now")
-        return link
+        await connection.ask("remove", path, "now")
+        return connection
 
     def _check_class(self, kind: type[Actor[Any]], props: Props) -> None:
         name = kind.__name__
@@ -282,11 +288,11 @@ class ActorProxy(Actor[Any]):
         hook = _HookCall(name, arguments)
         if not self._has_started:
             return await self._early_hook(hook)
-        # Without a link, the remote actor object has been lost. Raise instead of recreating it,
-        # because a `save_state` hook would then save the new object's empty state.
-        if self.link is None:
+        # Without a connection, the remote actor object has been lost. Raise instead of recreating
+        # it, because a `save_state` hook would then save the new object's empty state.
+        if self.connection is None:
             raise ConnectionError(self._loss_reason)
-        return await self._call_hook(self.link, hook)
+        return await self._call_hook(self.connection, hook)
 
     async def _early_hook(self, hook: _HookCall) -> object:
         """Run a hook during the actor's startup.
@@ -297,10 +303,10 @@ class ActorProxy(Actor[Any]):
         retries_left = self._placement.size
         while True:
             try:
-                link = self.link or await self._create()
-                value = await self._call_hook(link, hook)
+                connection = self.connection or await self._create()
+                value = await self._call_hook(connection, hook)
             except (Exception, asyncio.CancelledError) as error:
-                is_lost = self.link is not None and self.link.is_lost
+                is_lost = self.connection is not None and self.connection.is_lost
                 await self._remove()
                 may_retry = is_lost and isinstance(error, ConnectionError) and self._own.is_alive
                 if not may_retry or retries_left == 0:
@@ -310,28 +316,30 @@ class ActorProxy(Actor[Any]):
                 self._early_hooks.append(hook)
                 return value
 
-    async def _call_hook(self, link: ToHost, hook: _HookCall) -> object:
+    async def _call_hook(self, connection: ToHost, hook: _HookCall) -> object:
         path = self._own.ref.path
-        call = link.call_watched(path, hook.name, "hook", path, hook.name, *hook.arguments)
-        return link.value_of(await call)
+        call = connection.call_watched(path, hook.name, "hook", path, hook.name, *hook.arguments)
+        return connection.value_of(await call)
 
     async def _remove(self) -> None:
         """Stop and remove the remote actor object, if there is one, and wait until it is gone."""
         cell = self._own
         path = cell.ref.path
-        link = self.link
+        connection = self.connection
         try:
-            if link is not None and link.host is not None and not link.is_lost:
-                call = link.call_watched(path, "on_stopped", "remove", path, self._mode)
+            if connection is not None and connection.host is not None and not connection.is_lost:
+                call = connection.call_watched(path, "on_stopped", "remove", path, self._mode)
                 if self._mode == "now" and not cell.is_alive:
-                    link.watchdog.stop_now(path)
+                    connection.watchdog.stop_now(path)
                 result = await call
                 if result.outcome == "lost":  # the host died, so there is nothing left to remove
                     cell.system.log.error(
-                        "%s has not stopped cleanly: %s", cell.full_path, link.connection_error()
+                        "%s has not stopped cleanly: %s",
+                        cell.full_path,
+                        connection.connection_error(),
                     )
                 else:
-                    link.value_of(result)
+                    connection.value_of(result)
         finally:
             self._leave()
 
@@ -341,22 +349,26 @@ class ActorProxy(Actor[Any]):
         With *at_once*, also send the stop request right away.
         """
         self._mode = mode
-        link = self.link
+        connection = self.connection
         path = self._own.ref.path
-        if link is None or link.host is None:
+        if connection is None or connection.host is None:
             return
         if at_once:
-            link.post("remove", path, mode)
+            connection.post("remove", path, mode)
         if mode == "now" and not self._own.is_alive:
-            link.watchdog.stop_now(path)
+            connection.watchdog.stop_now(path)
 
     def _leave(self) -> None:
         """Remove the remote actor object, if there is one, without waiting."""
-        link = self.link
+        connection = self.connection
         path = self._own.ref.path
-        self.link = None
-        if link is not None and link.proxies.pop(path, None) is self and link.host is not None:
-            link.post("remove", path, "now")
+        self.connection = None
+        if (
+            connection is not None
+            and connection.proxies.pop(path, None) is self
+            and connection.host is not None
+        ):
+            connection.post("remove", path, "now")
         if self._forget_end is not None:
             self._forget_end()
 
@@ -388,9 +400,9 @@ class ActorProxy(Actor[Any]):
         # in another process, where these exceptions are unknown.
         if scope is not None:
             await scope.work.store_caught_errors()
-        if self.link is None:
+        if self.connection is None:
             raise self._refusal(envelope, message, CallResult("lost"))
-        handler = _RemoteHandler(self.link, cell.ref.path, message, envelope)
+        handler = _RemoteHandler(self.connection, cell.ref.path, message, envelope)
         result = await handler
         has_left_stream = envelope.stream is not None and envelope.stream.closed
         if result.outcome == "value" and not (handler.is_cancelled and has_left_stream):
@@ -425,8 +437,8 @@ class ActorProxy(Actor[Any]):
         self._early_hooks = []
         # If the host process died just after `on_started` returned, report that to the supervisor
         # now.
-        if self.link is not None and self.link.is_lost:
-            self.fail(self.link.connection_error(), is_lost=True)
+        if self.connection is not None and self.connection.is_lost:
+            self.fail(self.connection.connection_error(), is_lost=True)
 
     @override
     async def on_stopped(self) -> None:
@@ -449,7 +461,7 @@ class ActorProxy(Actor[Any]):
     async def load_state(self, state: Any) -> None:
         # Forward the call, unless we have lost the actor object on the host. In that case, the
         # object that replaces it will load the state.
-        if self.link is not None or not self._has_started:
+        if self.connection is not None or not self._has_started:
             await self._hook("load_state", state)
 
     @override

@@ -40,18 +40,18 @@ from typing import Any, Final, NamedTuple, TypeAlias, final, override
 
 from effactor._internal.arguments import Duration, import_optional, in_seconds
 from effactor._internal.private_names import PYTHON, Defined, PrivateNames
-from effactor_interpreters.runtime.state.hosts import (
-    Buffer,
-    Hosts,
-    LinkPacket,
-    Placement,
-    RunningHost,
-)
-from effactor_interpreters.runtime.state.packets import (
+from effactor_interpreters.hosts.packets import (
     PIECE_SIZE,
     ArrivingBuffer,
     pieces_of,
     view_of,
+)
+from effactor_interpreters.runtime.state.hosts import (
+    Buffer,
+    HostPacket,
+    Hosts,
+    Placement,
+    RunningHost,
 )
 from effactor_interpreters.runtime.state.system import System
 
@@ -98,7 +98,7 @@ class _PipeEnd:
     """
 
     def __init__(self) -> None:
-        self._incoming = asyncio.Queue[LinkPacket | None]()
+        self._incoming = asyncio.Queue[HostPacket | None]()
         self._outgoing = deque[_Part | memoryview]()
         self._needs_call = asyncio.Event()  # wakes the task that transfers the outgoing data
         self._arriving: ArrivingBuffer | None = None
@@ -106,7 +106,7 @@ class _PipeEnd:
         # arrives.
         self._arrived: list[Buffer] = []
 
-    def send(self, packet: LinkPacket) -> None:
+    def send(self, packet: HostPacket) -> None:
         for buffer in packet.buffers:
             view = view_of(buffer)
             self._outgoing.append(_BufferStart(view.nbytes, view.readonly))
@@ -117,7 +117,7 @@ class _PipeEnd:
     def _request_call(self) -> None:
         self._needs_call.set()
 
-    async def receive(self) -> LinkPacket | None:
+    async def receive(self) -> HostPacket | None:
         return await self._incoming.get()
 
     def _take_parts(self) -> list[_Part]:
@@ -143,7 +143,7 @@ class _PipeEnd:
             elif isinstance(part, _BufferStart):
                 self._arriving = ArrivingBuffer(part.size, is_readonly=part.is_readonly)
             elif self._arriving is None:
-                self._incoming.put_nowait(LinkPacket(part, self._arrived))
+                self._incoming.put_nowait(HostPacket(part, self._arrived))
                 self._arrived = []
             else:
                 self._arriving.add(part)

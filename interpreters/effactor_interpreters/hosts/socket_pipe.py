@@ -13,8 +13,8 @@ import struct
 from contextlib import suppress
 from typing import Final, NamedTuple, final
 
-from effactor_interpreters.runtime.state.hosts import Buffer, LinkPacket
-from effactor_interpreters.runtime.state.packets import PIECE_SIZE, ArrivingBuffer, view_of
+from effactor_interpreters.hosts.packets import PIECE_SIZE, ArrivingBuffer, view_of
+from effactor_interpreters.runtime.state.hosts import Buffer, HostPacket
 from effactor_interpreters.runtime.threads.daemon_threads import DaemonThreads
 
 _PACKET_HEADER: Final = struct.Struct("!QI")  # the size of the pickle, and the number of buffers
@@ -73,7 +73,7 @@ class SocketPipe:
             raise
         return cls(sockets, reader, writer)
 
-    def send(self, packet: LinkPacket) -> None:
+    def send(self, packet: HostPacket) -> None:
         """Send without waiting."""
         if self._writer.is_closing():
             return
@@ -89,12 +89,12 @@ class SocketPipe:
                 self._sockets.buffers.sendall(_BUFFER_HEADER.pack(view.nbytes, view.readonly))
                 self._sockets.buffers.sendall(view)
 
-    async def receive(self) -> LinkPacket | None:
+    async def receive(self) -> HostPacket | None:
         """Return the next packet, or None once the pipe has closed."""
         try:
             header = await self._reader.readexactly(_PACKET_HEADER.size)
             size, buffer_count = _PACKET_HEADER.unpack(header)
-            packet = LinkPacket(await self._reader.readexactly(size), [])
+            packet = HostPacket(await self._reader.readexactly(size), [])
             if self._is_closed:
                 return None
             if buffer_count:
@@ -105,7 +105,7 @@ class SocketPipe:
             return None
         return packet
 
-    def _receive_buffers(self, packet: LinkPacket, count: int) -> None:
+    def _receive_buffers(self, packet: HostPacket, count: int) -> None:
         source = self._sockets.buffers
         for _ in range(count):
             size, is_readonly = _BUFFER_HEADER.unpack(_receive_exactly(source, _BUFFER_HEADER.size))

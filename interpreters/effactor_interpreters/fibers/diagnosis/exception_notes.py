@@ -110,11 +110,11 @@ def _forget_reported(defect: BaseException) -> None:
     Python extends the traceback each time the same exception object is raised.
     """
     report: _Reported | None = defect.__dict__.get(_REPORTED)
-    link = defect.__traceback__
-    while report is not None and link is not None:
-        if link.tb_next is report.traceback:
-            link.tb_next = None
-        link = link.tb_next
+    entry = defect.__traceback__
+    while report is not None and entry is not None:
+        if entry.tb_next is report.traceback:
+            entry.tb_next = None
+        entry = entry.tb_next
 
 
 def set_context(error: object, before: BaseException) -> None:
@@ -125,10 +125,10 @@ def set_context(error: object, before: BaseException) -> None:
     visited: set[int] = set()
     # Collect the exceptions in the `__context__` chain of *before*. We must not make *before* the
     # context of any of them, because that would create a cycle.
-    link: BaseException | None = before
-    while link is not None and id(link) not in visited:
-        visited.add(id(link))
-        link = link.__context__
+    earlier: BaseException | None = before
+    while earlier is not None and id(earlier) not in visited:
+        visited.add(id(earlier))
+        earlier = earlier.__context__
     last = error if isinstance(error, BaseException) else None
     while last is not None and id(last) not in visited:
         visited.add(id(last))

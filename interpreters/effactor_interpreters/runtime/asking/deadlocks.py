@@ -3,8 +3,8 @@
 An actor in the cycle must wait for nothing but that reply: an ask with a timeout ends by itself,
 and a handler that waits for a future may be woken by anyone.
 
-Each waiting actor has a `Link` to the actor that it waits for. An ask that is about to wait follows
-these links from its receiver; if they lead back to its sender, it fails with `Deadlock`.
+Each waiting actor has a `WaitEdge` to the actor that it waits for. An ask that is about to wait
+follows these edges from its receiver; if they lead back to its sender, it fails with `Deadlock`.
 
 Tasks and runs receive no messages, so usually nobody waits for them. But the handler of a streamed
 reply waits for its consumer to take items. An `ExternalConsumer` represents that consumer in the
@@ -39,7 +39,7 @@ from effactor_interpreters.runtime.turns.current_task import current_tasks
 if TYPE_CHECKING:
     from effactor.actors._errors import Deadlock
     from effactor_interpreters.runtime.state.cell import Cell
-    from effactor_interpreters.runtime.state.replies import Link, Reply
+    from effactor_interpreters.runtime.state.replies import Reply, WaitEdge
     from effactor_interpreters.runtime.state.system import System
 
 
@@ -54,23 +54,23 @@ def find_cycle(asker: Party, target: Party, message: object) -> Deadlock | None:
     # valid only while that count is unchanged.
     settled = target.system.settled_ask_count
     cell = target
-    links: list[Link] = []
+    edges: list[WaitEdge] = []
     while cell is not asker:
-        link = cell.link()
-        if link is None:
-            for passed in links:
+        edge = cell.edge()
+        if edge is None:
+            for passed in edges:
                 passed.end = (cast("Cell", cell), settled)
             return None
         # Only a long chain is searched for a repetition. It need not have one, because an actor
         # with concurrent handlers can occur in it many times.
-        if len(links) > len(cell.system.cells) and link in links:
+        if len(edges) > len(cell.system.cells) and edge in edges:
             # We are going round a cycle that does not include *asker*. That deadlock is reported to
             # the actors that are in the cycle.
             return None
-        links.append(link)
-        cell = link.worker or link.target
-        if link.end is not None:
-            end_of_chain, settled_then = link.end
+        edges.append(edge)
+        cell = edge.worker or edge.target
+        if edge.end is not None:
+            end_of_chain, settled_then = edge.end
             if settled_then == settled:
                 cell = end_of_chain
     return _describe_cycle(asker, target, message)
@@ -80,12 +80,12 @@ def cycle_includes_stream(asker: Cell, target: Cell) -> bool:
     """Return whether the cycle includes a streaming handler that is waiting for its consumer."""
     cell = target
     while cell is not asker:
-        link = cell.link()
-        if link is None:
+        edge = cell.edge()
+        if edge is None:
             return False
-        if link.message is TAKING:
+        if edge.message is TAKING:
             return True
-        cell = link.worker or link.target
+        cell = edge.worker or edge.target
     return False
 
 
@@ -94,13 +94,13 @@ def is_stop_about_to_break_chain(asker: Cell, target: Cell) -> bool:
     passed: set[Party] = {asker}
     party: Party = target
     while party not in passed:
-        link = party.link()
-        if link is None:
+        edge = party.edge()
+        if edge is None:
             return False
         if not isinstance(party, ExternalConsumer) and _awaits_cancellation(party):
             return True
         passed.add(party)
-        party = link.worker or link.target
+        party = edge.worker or edge.target
     return False
 
 
@@ -116,13 +116,13 @@ def break_cycle_through_child(parent: Cell, child: Cell) -> None:
         return  # a new task may still read that stream
     cell = child
     while cell is not parent:
-        link = cell.link()
-        assert link is not None  # `find_cycle` has just followed these links
-        is_for_child = link.message is END_OF and link.target in cell.children.values()
-        if isinstance(link, Wait | FiberWait) and not is_for_child:
-            fail_with_deadlock(link, deadlock)
+        edge = cell.edge()
+        assert edge is not None  # `find_cycle` has just followed these edges
+        is_for_child = edge.message is END_OF and edge.target in cell.children.values()
+        if isinstance(edge, Wait | FiberWait) and not is_for_child:
+            fail_with_deadlock(edge, deadlock)
             return
-        cell = link.worker or link.target
+        cell = edge.worker or edge.target
 
 
 def _awaits_cancellation(cell: Cell) -> bool:
@@ -139,14 +139,14 @@ def _describe_cycle(asker: Party, target: Party, message: object) -> Deadlock | 
     passed: set[Party] = set()
     cell = target
     while cell is not asker:
-        link = cell.link()
-        if link is None or cell in passed:
+        edge = cell.edge()
+        if edge is None or cell in passed:
             return None
         passed.add(cell)
-        waiting.append(wait_between(cell, link.target, link.message))
-        if link.message is ROOM_OF:
+        waiting.append(wait_between(cell, edge.target, edge.message))
+        if edge.message is ROOM_OF:
             has_full_mailbox = True
-        cell = link.worker or link.target
+        cell = edge.worker or edge.target
     return deadlock_of(waiting, full=has_full_mailbox)
 
 
@@ -188,7 +188,7 @@ class ExternalConsumer:
             return owner.fiber.outcome is None
         return owner is not None and not owner.done()
 
-    def link(self) -> Asked | None:
+    def edge(self) -> Asked | None:
         """Return the ask that this consumer is blocked on, if known."""
         return self.asked
 

@@ -30,7 +30,7 @@ from effactor_interpreters.runtime.turns.current_task import current_tasks
 if TYPE_CHECKING:
     from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.runtime.state.cell import Cell
-    from effactor_interpreters.runtime.state.replies import Link
+    from effactor_interpreters.runtime.state.replies import WaitEdge
     from effactor_interpreters.runtime.state.runs import Sender
     from effactor_interpreters.runtime.state.system import System
 
@@ -203,12 +203,12 @@ class _ItemWait(Wait):
         self.stream = stream
 
     @override
-    def link(self) -> Link | None:
-        """Return this wait's link in the chain of waits that deadlock detection follows.
+    def edge(self) -> WaitEdge | None:
+        """Return this wait's edge in the chain of waits that deadlock detection follows.
 
         Return None if an item is already on its way.
         """
-        return None if self.stream.has_pending_item else super().link()
+        return None if self.stream.has_pending_item else super().edge()
 
 
 def wait_for_item(

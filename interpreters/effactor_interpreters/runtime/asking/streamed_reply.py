@@ -24,10 +24,10 @@ from effactor_interpreters.runtime.asking.deadlocks import (
     fail_with_deadlock,
     find_cycle,
 )
+from effactor_interpreters.runtime.backlog.stale_asks import start_expiry_timer
 from effactor_interpreters.runtime.lifecycle.join import call_when_stopped
 from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.envelope import MessageEnvelope, item_of
-from effactor_interpreters.runtime.state.mailbox import start_expiry_timer
 from effactor_interpreters.runtime.state.replies import TAKING, Callback, Wait, outcome
 from effactor_interpreters.runtime.turns.turn import IDLE, QUEUED, STOPPED
 
@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, Callable, Coroutine
 
     from effactor_interpreters.runtime.state.envelope import ItemSink
-    from effactor_interpreters.runtime.state.replies import Link, Reply
+    from effactor_interpreters.runtime.state.replies import Reply, WaitEdge
 
 
 END: Final = Marker("END")
@@ -80,15 +80,15 @@ class _RoomForItemWait(Wait):
         self._sender = sender
 
     @override
-    def link(self) -> Link | None:
-        """Return this wait's link in the chain of waits that deadlock detection follows.
+    def edge(self) -> WaitEdge | None:
+        """Return this wait's edge in the chain of waits that deadlock detection follows.
 
         Return None if the stream is closed or has other readers.
         """
         stream = self._stream
         if stream.closed or stream.has_other_consumers(self.target):
             return None
-        return super().link()
+        return super().edge()
 
     @override
     def cancel(self, msg: object = None) -> bool:
@@ -105,7 +105,7 @@ class _RoomForItemWait(Wait):
         """Return a `Deadlock` error if the consumer is in turn waiting for this handler."""
         consumer = self._stream.consumer
         # A handler that runs under a timeout, such as `asyncio.timeout`, cannot deadlock.
-        if self.finished or self.link() is None or self._sender.has_timeout or consumer is None:
+        if self.finished or self.edge() is None or self._sender.has_timeout or consumer is None:
             return None
         return find_cycle(self._sender, consumer, TAKING)
 

@@ -8,7 +8,7 @@ We know of two kinds of such asks:
 
 * Those that the handler or its tasks send directly to a persistent actor.
 * Those that lead there through other actors, each of which waits for nothing but its own ask. We
-  follow the same links as the detection of deadlocks within a process.
+  follow the same edges as the detection of deadlocks within a process.
 
 Invariant: an ask counts as waiting also while it is queued behind the message that awaits the
 lease.
@@ -102,10 +102,10 @@ class NestedAsks:
                 reply = reply_of(envelope) if envelope.limit is None else None
                 if reply is not None and _waits_for(envelope.cell, waiter):
                     yield _BlockedAsk(holder, envelope.cell, envelope.message, reply)
-            link = holder.link()
-            if link is not None and _waits_for(link.target, waiter):
-                # The link of an actor that handles one message at a time is its reply object.
-                yield _BlockedAsk(holder, link.target, link.message, cast("Reply", link))
+            edge = holder.edge()
+            if edge is not None and _waits_for(edge.target, waiter):
+                # The edge of an actor that handles one message at a time is its reply object.
+                yield _BlockedAsk(holder, edge.target, edge.message, cast("Reply", edge))
 
 
 def _waits_for(cell: Cell, waiter: Cell) -> bool:
@@ -116,10 +116,10 @@ def _waits_for(cell: Cell, waiter: Cell) -> bool:
     for _ in range(len(cell.system.cells) + 1):
         if cell is waiter:
             return True
-        link = cell.link()
-        if link is None or cell.actor.__effactor_persistent__:
+        edge = cell.edge()
+        if edge is None or cell.actor.__effactor_persistent__:
             return False
-        cell = link.target
+        cell = edge.target
     return False
 
 

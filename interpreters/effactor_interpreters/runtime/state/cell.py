@@ -21,6 +21,11 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final, override
 from effactor.actors._errors import unhandled_by
 from effactor.events import Started
 from effactor_interpreters.runtime.state.cell_extras import CellExtras
+from effactor_interpreters.runtime.state.closed_mailbox import (
+    ClosedMailbox,
+    stopped_error,
+    why_stopped,
+)
 from effactor_interpreters.runtime.state.dead_letters import (
     NOBODY,
     Refusal,
@@ -29,12 +34,7 @@ from effactor_interpreters.runtime.state.dead_letters import (
 )
 from effactor_interpreters.runtime.state.envelope import MessageEnvelope, unpack_item
 from effactor_interpreters.runtime.state.handler_outcomes import NO_MESSAGE
-from effactor_interpreters.runtime.state.mailbox import (
-    ClosedMailbox,
-    MessageQueue,
-    stopped_error,
-    why_stopped,
-)
+from effactor_interpreters.runtime.state.mailbox import MessageQueue
 from effactor_interpreters.runtime.state.replies import (
     Wait,
     reject,
@@ -70,7 +70,7 @@ if TYPE_CHECKING:
         Routing,
         ThreadRunner,
     )
-    from effactor_interpreters.runtime.state.replies import Link, Reply
+    from effactor_interpreters.runtime.state.replies import Reply, WaitEdge
     from effactor_interpreters.runtime.state.runs import Sender
     from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.runtime.turns.current_task import (
@@ -262,7 +262,7 @@ class Cell(OwnerInSystem, TurnTaker["System"]):
         """Return a cell that can handle a message for this actor immediately, or None."""
         return self if self.is_plain and self.state == IDLE else None
 
-    def link(self) -> Link | None:
+    def edge(self) -> WaitEdge | None:
         """Return the ask that this actor is blocked on, for deadlock detection.
 
         Return None if there is no such ask, or if the ask has a timeout.
@@ -270,8 +270,8 @@ class Cell(OwnerInSystem, TurnTaker["System"]):
         driver = self.driver
         if driver is None or self.state != SUSPENDED or not isinstance(driver.waiting, Wait):
             return None
-        link = None if self.has_timeout else driver.waiting.link()
-        return None if link is None or self.system.world.is_reply_in_transit(link) else link
+        edge = None if self.has_timeout else driver.waiting.edge()
+        return None if edge is None or self.system.world.is_reply_in_transit(edge) else edge
 
     # ------------------------------------------------------------ implemented by `ActorCell`
 

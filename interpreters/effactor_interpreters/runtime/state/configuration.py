@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from effactor.actors._spawn_options import Props
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.envelope import MessageEnvelope
-    from effactor_interpreters.runtime.state.replies import Link
+    from effactor_interpreters.runtime.state.replies import WaitEdge
     from effactor_interpreters.runtime.state.thread_run import ThreadRun
     from effactor_interpreters.runtime.turns.current_task import Steps
     from effactor_interpreters.runtime.turns.turn import Driver
@@ -95,7 +95,7 @@ class Routing(Protocol):
         the new messages. In that case, schedule a check that lets those messages through.
         """
 
-    def link(self) -> Link | None:
+    def edge(self) -> WaitEdge | None:
         """Return a wait-for edge to the worker that is holding up the next message, if any.
 
         Deadlock detection follows these edges.

@@ -21,7 +21,7 @@ otherwise as a `bytearray`.
 """
 
 
-class LinkPacket(NamedTuple):
+class HostPacket(NamedTuple):
     """A pickle, and the buffers that travel out of band with it."""
 
     data: bytes
@@ -34,10 +34,10 @@ class Pipe(Protocol):
     Sending a large buffer must not block the event loop.
     """
 
-    def send(self, packet: LinkPacket, /) -> None:
+    def send(self, packet: HostPacket, /) -> None:
         """Send a packet without waiting. If the pipe is closed, drop the packet."""
 
-    async def receive(self) -> LinkPacket | None:
+    async def receive(self) -> HostPacket | None:
         """Return the next packet from the other side, or None once the pipe is closed."""
 
 
@@ -77,7 +77,7 @@ class Placement(Protocol):
 class PlacedActor(Protocol):
     """The local proxy of an actor whose instance lives in a host process."""
 
-    link: Any
+    connection: Any
     """The connection to the host (a `ToHost`), or None while the actor has no instance there."""
 
     def stop_children(self, mode: HowToStop, *, at_once: bool = False) -> None:
@@ -94,10 +94,10 @@ def as_placed(actor: object) -> PlacedActor | None:
     return None
 
 
-def link_of(actor: object) -> Any:
+def connection_of(actor: object) -> Any:
     """Return the connection to the host that runs *actor*, or None if no host runs it."""
     placed = as_placed(actor)
-    return None if placed is None else placed.link
+    return None if placed is None else placed.connection
 
 
 class Hosts(ABC):

@@ -57,7 +57,7 @@ class Reply(Protocol):
         """Settle with an error."""
 
 
-class Link(Protocol):
+class WaitEdge(Protocol):
     """A pending ask, seen as an edge in the wait-for graph that deadlock detection searches."""
 
     target: Cell
@@ -74,7 +74,7 @@ class Link(Protocol):
 class Wait(Pause):
     """A lightweight future that only actor handlers can wait on.
 
-    It also records which actor the handler is waiting for, as the `Link` protocol requires.
+    It also records which actor the handler is waiting for, as the `WaitEdge` protocol requires.
     """
 
     __slots__ = ("end", "error", "message", "on_done", "target", "timer", "value", "worker")
@@ -124,7 +124,7 @@ class Wait(Pause):
             self.target.system.world.on_ask_cancelled(self.target)
         return True
 
-    def link(self) -> Link | None:
+    def edge(self) -> WaitEdge | None:
         """Return `self` if this is a pending ask without a timeout, for deadlock detection."""
         if self.target is None or self.timer is not None or self.finished:
             return None
@@ -156,12 +156,12 @@ class ProgramWait(Wait):
         return True
 
     @override
-    def link(self) -> Link | None:
+    def edge(self) -> WaitEdge | None:
         """Return the ask that the program waits for."""
-        # Only waits for an actor have a `link` method, and the fiber may be waiting for something
+        # Only waits for an actor have an `edge` method, and the fiber may be waiting for something
         # else.
-        get_link: Callable[[], Link | None] | None = getattr(self.fiber.pending, "link", None)
-        return None if get_link is None else get_link()
+        get_edge: Callable[[], WaitEdge | None] | None = getattr(self.fiber.pending, "edge", None)
+        return None if get_edge is None else get_edge()
 
     @override
     def describe(self) -> str:
@@ -248,7 +248,7 @@ class FiberWait:
         self.target.system.world.on_ask_cancelled(self.target)
         return True
 
-    def link(self) -> Link | None:
+    def edge(self) -> WaitEdge | None:
         """Return `self` if this is a pending ask without a timeout, for deadlock detection."""
         if self.timer is not None or self.fiber is None:
             return None

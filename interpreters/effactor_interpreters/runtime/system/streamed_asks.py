@@ -16,7 +16,7 @@ from effactor_interpreters.runtime.asking.reply_consumers import wait_for_item
 from effactor_interpreters.runtime.asking.streamed_reply import StreamedReply
 from effactor_interpreters.runtime.asking.subtasks import check_retried_stream, new_envelope
 from effactor_interpreters.runtime.state.handler_outcomes import as_failure
-from effactor_interpreters.runtime.state.replies import FiberWait, Link
+from effactor_interpreters.runtime.state.replies import FiberWait, WaitEdge
 from effactor_interpreters.runtime.state.runs import ProgramRun
 
 if TYPE_CHECKING:
@@ -73,9 +73,9 @@ class _FiberItemWait(FiberWait):
             fiber.resume(item)
 
     @override
-    def link(self) -> Link | None:
+    def edge(self) -> WaitEdge | None:
         """Return this wait for deadlock detection, unless an item is already on its way."""
-        return None if self.stream.has_pending_item else super().link()
+        return None if self.stream.has_pending_item else super().edge()
 
 
 def _next_reply(operation: NextReply[Any, Any], fiber: Fiber[Sender]) -> object:

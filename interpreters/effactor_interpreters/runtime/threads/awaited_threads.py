@@ -1,8 +1,8 @@
 """Finds the deadlock of a thread that waits for room in a mailbox, while an actor awaits it.
 
-A handler that awaits `asyncio.to_thread` waits for a plain future, so it has no `Link`. We follow
-that future to the executor's job, and compare it with the job that the waiting thread runs. Nothing
-tells us when such a cycle closes later, so we look again at intervals.
+A handler that awaits `asyncio.to_thread` waits for a plain future, so it has no `WaitEdge`. We
+follow that future to the executor's job, and compare it with the job that the waiting thread runs.
+Nothing tells us when such a cycle closes later, so we look again at intervals.
 
 This reads the private `_WorkItem.run`, `_done_callbacks`, `_fut_waiter` and `_children`, until
 Python shows which job a future awaits. Without them, we find no cycle.
@@ -97,10 +97,10 @@ def _waits_until(
 ) -> list[EndlessWait] | None:
     """Return the waits that lead from *cell* to the thread of *job*, or None if none do."""
     waits: list[EndlessWait] = []
-    while cell not in passed and (link := cell.link()) is not None:
+    while cell not in passed and (edge := cell.edge()) is not None:
         passed.add(cell)
-        waits.append(wait_between(cell, link.target, link.message))
-        cell = link.worker or link.target
+        waits.append(wait_between(cell, edge.target, edge.message))
+        cell = edge.worker or edge.target
     if cell in passed or cell.driver is None or cell.has_timeout:
         return None
     passed.add(cell)

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any, TypeAlias, final, override
 
 from effactor.actors._errors import Deadlock
 from effactor_interpreters.runtime.asking.ask import PendingAsk, begin_waiting
-from effactor_interpreters.runtime.state.replies import Link, Wait, reject, settle, wait_for
+from effactor_interpreters.runtime.state.replies import Wait, WaitEdge, reject, settle, wait_for
 from effactor_interpreters.runtime.state.thread_turn import turn_of_thread
 
 if TYPE_CHECKING:
@@ -132,10 +132,10 @@ class _WaitForFuture(Wait):
         settle(self)
 
     @override
-    def link(self) -> Link | None:
+    def edge(self) -> WaitEdge | None:
         self.worker = getattr(self._reply, "worker", None)
         is_answered = self._reply.done() or self._world.is_reply_in_transit(self._reply)
-        return None if is_answered else super().link()
+        return None if is_answered else super().edge()
 
 
 async def wait_for_reply(target: Cell, message: object, reply: _Reply, asker: Cell) -> None:
@@ -143,7 +143,7 @@ async def wait_for_reply(target: Cell, message: object, reply: _Reply, asker: Ce
     if target.system.loop is not asker.system.loop:
         return
     wait = _WaitForFuture(target, message, reply)
-    if wait.link() is None:
+    if wait.edge() is None:
         return
     try:
         begin_waiting(target, PendingAsk(wait), message, None, asker)

@@ -384,7 +384,7 @@ def cancel(connections: OpenConnections, fd: int, backend_pid: int) -> None:
     """
     relay = connections.state(_Relays).of(fd)
     with closing(_connect(relay.address)) as simulated:
-        # Send zeros as the secret key. `PostgresLink` knows the real key, and substitutes it.
+        # Send zeros as the secret key. `PostgresProxy` knows the real key, and substitutes it.
         simulated.sendall(cancel_request(backend_pid.to_bytes(4) + bytes(4)))
 
 

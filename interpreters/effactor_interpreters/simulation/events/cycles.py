@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from effactor.actors._errors import Deadlock
-    from effactor_interpreters.runtime.state.replies import Link, Reply
+    from effactor_interpreters.runtime.state.replies import Reply, WaitEdge
 
 
 @dataclass(eq=False)
@@ -66,20 +66,20 @@ class Victim:
 
     def done(self) -> bool:
         """Return whether the deadlock has already been resolved in some other way."""
-        return self.cycle.is_broken or any(cell.link() is None for cell in self.cycle.members)
+        return self.cycle.is_broken or any(cell.edge() is None for cell in self.cycle.members)
 
     def set_exception(self, error: Deadlock) -> None:
         """Break the deadlock by failing the victim's ask with *error*."""
         self.cycle.is_broken = True
-        self.cycle.outlasted += [cell.link() for cell in self.cycle.members]
-        fail_with_deadlock(cast("Reply", self.cell.link()), error)
+        self.cycle.outlasted += [cell.edge() for cell in self.cycle.members]
+        fail_with_deadlock(cast("Reply", self.cell.edge()), error)
 
 
 class _Wait(NamedTuple):
     """One actor's wait in a cycle, with its description for the error message."""
 
     cell: Cell
-    link: Link
+    edge: WaitEdge
     description: EndlessWait
 
 
@@ -105,28 +105,28 @@ class VictimSearch:
         *first*, which completes the cycle.
         """
         waits = self._waits_between(first, end)
-        self._cycle.members += [wait.cell for wait in waits if type(wait.link) is not Asked]
+        self._cycle.members += [wait.cell for wait in waits if type(wait.edge) is not Asked]
         cycle = (*(wait.description for wait in waits), closing)
-        is_full = any(wait.link.message is ROOM_OF for wait in waits)
-        for number, (cell, link, _) in reversed(list(enumerate(waits))):
-            # An `Asked` link means that the actor is waiting for one of its own handlers. That wait
+        is_full = any(wait.edge.message is ROOM_OF for wait in waits)
+        for number, (cell, edge, _) in reversed(list(enumerate(waits))):
+            # An `Asked` edge means that the actor is waiting for one of its own handlers. That wait
             # is not a real ask, so it cannot fail with `Deadlock`.
-            if type(link) is Asked:
-                self._add_other_handlers(cell, link)
+            if type(edge) is Asked:
+                self._add_other_handlers(cell, edge)
                 continue
             # Get the object that identifies this ask: its stream if the reply is streamed, or else
             # the wait itself.
-            reply: object = getattr(link, "stream", link)
-            if not self._is_just_sent(reply) or link in self._cycle.outlasted:
+            reply: object = getattr(edge, "stream", edge)
+            if not self._is_just_sent(reply) or edge in self._cycle.outlasted:
                 return
             deadlock = deadlock_of(cycle[number:] + cycle[:number], full=is_full)
-            self._victims.append(Victim(self._cycle, cell, link.target, deadlock))
+            self._victims.append(Victim(self._cycle, cell, edge.target, deadlock))
 
-    def _add_other_handlers(self, actor: Cell, link: Link) -> None:
+    def _add_other_handlers(self, actor: Cell, edge: WaitEdge) -> None:
         assert actor.own_router is not None
         for handler in actor.own_router.busy:
             if handler not in self._cycle.members:
-                self._add_chain(handler, actor, wait_between(actor, handler, link.message))
+                self._add_chain(handler, actor, wait_between(actor, handler, edge.message))
 
     def _waits_between(self, first: Cell, end: Cell) -> list[_Wait]:
         """Return the chain of waits from *first* to *end*.
@@ -144,11 +144,11 @@ class VictimSearch:
             # the waits that follow that member.
             if party in self._cycle.members:
                 return []
-            link = party.link()
-            if link is None:
+            edge = party.edge()
+            if edge is None:
                 return []
-            waits.append(_Wait(party, link, wait_between(party, link.target, link.message)))
-            if link.target is end:
+            waits.append(_Wait(party, edge, wait_between(party, edge.target, edge.message)))
+            if edge.target is end:
                 break  # also if one of its workers has taken that ask
-            party = link.worker or link.target
+            party = edge.worker or edge.target
         return waits

@@ -42,7 +42,7 @@ if TYPE_CHECKING:
         ServerUrl,
     )
     from effactor_interpreters.simulation.servers.connections import OpenConnections
-    from effactor_interpreters.simulation.servers.links import RealServer, ServerLink
+    from effactor_interpreters.simulation.servers.proxies import RealServer, ServerProxy
     from effactor_interpreters.simulation.stepping.simulated_world import SimulatedWorld
 
 _watchers: Final[dict[ServerUrl, PostgresWatcher | RedisWatcher]] = {}
@@ -122,7 +122,7 @@ def set_clock(world: SimulatedWorld) -> None:
 
 def listen(world: SimulatedWorld) -> None:
     """Route the servers' addresses in a new run's simulated network to the real servers."""
-    servers: dict[ServerAddress, RealServer[ServerLink]] = {}
+    servers: dict[ServerAddress, RealServer[ServerProxy]] = {}
     for url in world.conditions.servers.urls:
         watcher = next(_watchers[each] for each in _watchers if _is_same_database(url, each))
         if isinstance(watcher, PostgresWatcher):
@@ -159,7 +159,7 @@ def remarks(world: SimulatedWorld) -> list[str]:
 
 def _server_for(
     connections: OpenConnections, url: ServerUrl, watcher: PostgresWatcher | RedisWatcher
-) -> RealServer[ServerLink]:
+) -> RealServer[ServerProxy]:
     if isinstance(watcher, PostgresWatcher):
         return PostgresServer(connections, url, watcher)
     return RedisServer(connections, url, watcher)

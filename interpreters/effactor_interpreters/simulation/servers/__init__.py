@@ -3,7 +3,7 @@
 The simulator decides the order of the requests, and the server decides what they mean.
 
 * `connections`: what one run has opened, and what it could not control
-* `links`: a connection to a real server, and the step of a request; the timeout for a server that
+* `proxies`: a connection to a real server, and the step of a request; the timeout for a server that
   does not reply
 * `postgres`: where a request ends, who waits for whose lock, deadlocks, implicit commits, TLS
 * `redis`: where a command ends; MULTI, commands that block, published messages

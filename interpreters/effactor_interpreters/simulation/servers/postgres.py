@@ -6,17 +6,17 @@ separate monitoring connection.
 
 Invariants:
 
-* A step ends only if each busy link waits for another link, and no links wait in a cycle. In a
+* A step ends only if each busy proxy waits for another proxy, and no proxies wait in a cycle. In a
   cycle, the server aborts one statement after its deadlock timeout, and the step waits for that.
-* A notification arrives in the step of its commit: each link that listens sends a Sync, and the
+* A notification arrives in the step of its commit: each proxy that listens sends a Sync, and the
   server delivers pending notifications before it replies. The client sees neither the Sync nor its
   reply.
 * A request to cancel reaches the server only while the statement waits. Otherwise its signal could
   hit a later statement, by chance.
 * The implicit commit of a statement that may change rows is a step of its own, so that another
-  statement can run before it. In the extended protocol the commit is the Sync, which the link keeps
-  back. A simple query gets BEGIN and COMMIT around it. The client sees the same replies as without
-  that, and sees them only after the commit.
+  statement can run before it. In the extended protocol the commit is the Sync, which the proxy
+  keeps back. A simple query gets BEGIN and COMMIT around it. The client sees the same replies as
+  without that, and sees them only after the commit.
 
 Rejected:
 
@@ -47,12 +47,12 @@ from effactor_interpreters.simulation.events.events import mention
 from effactor_interpreters.simulation.sandbox.escapes import escape
 from effactor_interpreters.simulation.sandbox.guard import outside_simulation
 from effactor_interpreters.simulation.servers import postgres_messages as wire
-from effactor_interpreters.simulation.servers.links import (
+from effactor_interpreters.simulation.servers.proxies import (
     REPLY_TIMEOUT,
     TLS_HANDSHAKE,
     OutgoingRequest,
     RealServer,
-    ServerLink,
+    ServerProxy,
     connect_to,
 )
 from effactor_interpreters.simulation.servers.requests import (
@@ -228,7 +228,7 @@ class _PostponedCommit(NamedTuple):
     is_simple: bool
 
 
-class PostgresLink(ServerLink):
+class PostgresProxy(ServerProxy):
     """Proxies one client connection to Postgres.
 
     Attributes:
@@ -287,7 +287,9 @@ class PostgresLink(ServerLink):
         # our statement is waiting for. Run a postponed commit now. This works even while the event
         # loop is blocked.
         committing = [
-            each for each in self._postgres.links if each.has_postponed_commit and not each.is_busy
+            each
+            for each in self._postgres.proxies
+            if each.has_postponed_commit and not each.is_busy
         ]
         return self.is_busy and any(each.serve_now() for each in committing)
 
@@ -436,9 +438,9 @@ class PostgresLink(ServerLink):
         self.write(data)
 
     def _cancel(self, pid: int) -> None:
-        for link in self._postgres.busy_links():
-            if link.pid == pid:
-                link.interrupt()
+        for proxy in self._postgres.busy_proxies():
+            if proxy.pid == pid:
+                proxy.interrupt()
         self.drop()  # like the server, close a cancel request's connection without replying
 
     @override
@@ -528,7 +530,7 @@ def _joined(statements: Sequence[str]) -> str:
     return "; ".join(statements[:_MAX_SHOWN]) + (f"; and {more} more" if more > 0 else "")
 
 
-class PostgresServer(RealServer[PostgresLink]):
+class PostgresServer(RealServer[PostgresProxy]):
     """Manages the connections to one Postgres server during a run.
 
     Attributes:
@@ -546,19 +548,19 @@ class PostgresServer(RealServer[PostgresLink]):
         self._blockers: dict[int, list[int]] = {}
 
     @override
-    def new_link(self, client: MemorySocket, address: object) -> PostgresLink:
+    def new_proxy(self, client: MemorySocket, address: object) -> PostgresProxy:
         self.connections.record.left_out[not_tried.PARALLEL_STATEMENTS] = None
-        return PostgresLink(self, client, address)
+        return PostgresProxy(self, client, address)
 
     @override
-    def step(self, acting: ServerLink | None, send: Callable[[], object]) -> None:
-        was_open = [link for link in self.links if link.is_in_transaction or link is acting]
+    def step(self, acting: ServerProxy | None, send: Callable[[], object]) -> None:
+        was_open = [proxy for proxy in self.proxies if proxy.is_in_transaction or proxy is acting]
         super().step(acting, send)
         request = None if acting is None else acting.request
         is_statement = request is not None and request.role is RequestRole.STATEMENT
         if is_statement and self.connections.clocks.true_nanoseconds() > SECOND:
             self.connections.warnings[CLOCK_IS_BEHIND] = None
-        if not all(link.is_in_transaction for link in was_open):
+        if not all(proxy.is_in_transaction for proxy in was_open):
             try:
                 for look in self.connections.after_transaction:
                     look()
@@ -574,10 +576,10 @@ class PostgresServer(RealServer[PostgresLink]):
 
     @override
     def are_all_blocked(self) -> bool:
-        busy = self.busy_links()
-        if any(not link.pid or link.is_interrupted or link.is_closing for link in busy):
+        busy = self.busy_proxies()
+        if any(not proxy.pid or proxy.is_interrupted or proxy.is_closing for proxy in busy):
             return False
-        pids = [link.pid for link in busy]
+        pids = [proxy.pid for proxy in busy]
         self._blockers = self._watcher.blockers(pids)
         if (
             not all(self._blockers.values())
@@ -591,7 +593,7 @@ class PostgresServer(RealServer[PostgresLink]):
 
     def _external_blockers(self) -> list[int]:
         """Return the pids of the backends outside of the simulation that block our statements."""
-        own = {link.pid for link in self.links if not link.is_closed}
+        own = {proxy.pid for proxy in self.proxies if not proxy.is_closed}
         return sorted({pid for pids in self._blockers.values() for pid in pids} - own)
 
     @override
@@ -604,9 +606,9 @@ class PostgresServer(RealServer[PostgresLink]):
         )
 
     @override
-    def describe_wait(self, link: ServerLink) -> RequestOutcome:
-        pids = self._blockers[link.pid] if isinstance(link, PostgresLink) else []
-        holders = tuple(other.sender for other in self.links if other.pid in pids)
+    def describe_wait(self, proxy: ServerProxy) -> RequestOutcome:
+        pids = self._blockers[proxy.pid] if isinstance(proxy, PostgresProxy) else []
+        holders = tuple(other.sender for other in self.proxies if other.pid in pids)
         names = join_phrases(" and ", map(mention, holders))
         return RequestOutcome("waits", phrase("waits for the lock of ", names), holders)
 

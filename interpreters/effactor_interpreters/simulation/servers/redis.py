@@ -7,7 +7,7 @@ Invariants:
 
 * A command that blocks times out on virtual time. The server gets it without its timeout, and a
   timer of the simulation unblocks it.
-* A published message arrives in the step that publishes it: each link that has subscribed sends a
+* A published message arrives in the step that publishes it: each proxy that has subscribed sends a
   PING, and the server delivers pending messages before it replies. The client sees neither the PING
   nor its reply.
 * Keys expire on virtual time: see `redis_expiry`.
@@ -29,11 +29,11 @@ from effactor_interpreters.simulation.choices.servers import WITHOUT_TLS
 from effactor_interpreters.simulation.events import not_tried
 from effactor_interpreters.simulation.internals.current import moved_to
 from effactor_interpreters.simulation.sandbox.escapes import escape
-from effactor_interpreters.simulation.servers.links import (
+from effactor_interpreters.simulation.servers.proxies import (
     TLS_HANDSHAKE,
     OutgoingRequest,
     RealServer,
-    ServerLink,
+    ServerProxy,
     connect_to,
 )
 from effactor_interpreters.simulation.servers.redis_expiry import KeyExpiry, with_real_expiry_time
@@ -139,7 +139,7 @@ class _DueReply(Enum):
     MARK = auto()
 
 
-class RedisLink(ServerLink):
+class RedisProxy(ServerProxy):
     """Proxies one client connection to Redis.
 
     Attributes:
@@ -298,7 +298,7 @@ class RedisLink(ServerLink):
             self.client_id = reply[1:].strip()
 
 
-class RedisServer(RealServer[RedisLink]):
+class RedisServer(RealServer[RedisProxy]):
     """Manages the connections to one Redis server during a run.
 
     Attributes:
@@ -319,12 +319,12 @@ class RedisServer(RealServer[RedisLink]):
         self._expiries[watcher] = KeyExpiry(watcher.call)
 
     @override
-    def step(self, acting: ServerLink | None, send: Callable[[], object]) -> None:
+    def step(self, acting: ServerProxy | None, send: Callable[[], object]) -> None:
         now = self.connections.clocks.true_nanoseconds()
         self.time_of_day = self.connections.clocks.began + now
 
         def expire_and_send() -> None:
-            watched = [key for link in self.links for key in link.watched]
+            watched = [key for proxy in self.proxies for key in proxy.watched]
             for expiry in self._expiries.values():
                 expiry.advance_to(now, watched)
             self.sent_words.clear()
@@ -342,8 +342,8 @@ class RedisServer(RealServer[RedisLink]):
             self.connections.clocks.untried_delays.on_time_used()
 
     @override
-    def new_link(self, client: MemorySocket, address: object) -> RedisLink:
-        return RedisLink(self, client, address)
+    def new_proxy(self, client: MemorySocket, address: object) -> RedisProxy:
+        return RedisProxy(self, client, address)
 
     def check(self, command: RedisCommand) -> None:
         """Raise an error if the simulator does not support *command*.
@@ -359,12 +359,12 @@ class RedisServer(RealServer[RedisLink]):
 
     @override
     def are_all_blocked(self) -> bool:
-        busy = self.busy_links()
-        if not all(link.may_block and link.client_id and not link.is_closing for link in busy):
+        busy = self.busy_proxies()
+        if not all(proxy.may_block and proxy.client_id and not proxy.is_closing for proxy in busy):
             return False
-        ids = [link.client_id for link in busy]
+        ids = [proxy.client_id for proxy in busy]
         return set(_BLOCKED.findall(self.watcher.call(b"CLIENT", b"LIST", b"ID", *ids))) == set(ids)
 
     @override
-    def describe_wait(self, link: ServerLink) -> RequestOutcome:
+    def describe_wait(self, proxy: ServerProxy) -> RequestOutcome:
         return RequestOutcome("waits", "waits for data in Redis")

@@ -1,16 +1,17 @@
-"""`ServerLink`: a proxy that forwards one simulated connection to a real database server.
+"""`ServerProxy`: forwards one simulated connection to a real database server.
 
-A client writes to a socket in memory, whose other end is a link. Each complete request is an event.
-When it happens, the link sends the request over its real connection, and the step lasts until each
-link to that server has its whole reply or is known to wait for another link. Then the replies enter
-the simulated network, where they may be late or lost like any packet.
+A client writes to a socket in memory, whose other end is a proxy. Each complete request is an
+event. When it happens, the proxy sends the request over its real connection, and the step lasts
+until each proxy to that server has its whole reply or is known to wait for another proxy. Then the
+replies enter the simulated network, where they may be late or lost like any packet.
 
 Invariants:
 
 * Between two steps the server is idle. So the order of the events alone decides what it does, and
   real time decides nothing. The exception is which of several waiting requests continues first; a
   run reports it if the server has made that choice.
-* A link sends its next request only after the reply to the one before, as the server would read it.
+* A proxy sends its next request only after the reply to the one before, as the server would read
+  it.
 * A connection that a client closes is closed by the server too before the step ends, so that its
   locks are free. The same holds for all connections at the end of a run, and for the connections of
   a killed replica. That replica's pending requests are dropped.
@@ -112,13 +113,13 @@ class OutgoingRequest:
 
 
 class _ServerEnd(MemorySocket):
-    """The proxy's end of an in-memory connection. It passes data straight to its `ServerLink`."""
+    """The proxy's end of an in-memory connection. It passes data straight to its `ServerProxy`."""
 
-    link: ServerLink
+    proxy: ServerProxy
 
     @override
     def _on_peer_event(self, news: News, data: bytes = b"") -> None:
-        self.link.receive(data, has_ended=not self._can_receive)
+        self.proxy.receive(data, has_ended=not self._can_receive)
 
     @override
     def _room(self) -> int:
@@ -126,7 +127,7 @@ class _ServerEnd(MemorySocket):
         return sys.maxsize
 
 
-class ServerLink(ABC):
+class ServerProxy(ABC):
     """Proxies one client connection to a real server. Subclasses implement the wire protocol.
 
     Attributes:
@@ -145,7 +146,7 @@ class ServerLink(ABC):
     ends_while_waiting: ClassVar[bool]
 
     def __init__(
-        self, server: RealServer[ServerLink], client: MemorySocket, address: object
+        self, server: RealServer[ServerProxy], client: MemorySocket, address: object
     ) -> None:
         self.sender: str = server.connections.participants.sender()
         self.request: DatabaseRequest | None = None
@@ -167,7 +168,7 @@ class ServerLink(ABC):
         self._is_closing = False
         self._is_closed = False
         self.end: _ServerEnd = _ServerEnd(client.family)
-        self.end.link = self
+        self.end.proxy = self
         self.end.process = None
         self.end.owner = None
         self.end.accept_client(client, address)
@@ -373,7 +374,7 @@ class ServerLink(ABC):
             self.drop()
 
     def close(self) -> None:
-        """Half-close the real connection. The link stays busy until the server closes its side."""
+        """Half-close the real connection. The proxy stays busy until the server closes its side."""
         if self.real is None:
             self.drop()
         elif not self._is_closed:
@@ -389,15 +390,15 @@ class ServerLink(ABC):
         self._is_closed = True
 
 
-L_co = TypeVar("L_co", bound=ServerLink, covariant=True)
+P_co = TypeVar("P_co", bound=ServerProxy, covariant=True)
 
 
-class RealServer(ABC, Generic[L_co]):
+class RealServer(ABC, Generic[P_co]):
     """Manages all connections to one real server during a run.
 
     Attributes:
         path: The server's path in the trace, such as `/postgres`.
-        links: The open connections, oldest first.
+        proxies: The open connections, oldest first.
         selector: Watches the real sockets. Each key's `data` is the function to call when ready.
     """
 
@@ -405,14 +406,14 @@ class RealServer(ABC, Generic[L_co]):
         self.connections: OpenConnections = connections
         self.url: ServerUrl = url
         self.path: str = f"/{url.kind.lower()}"
-        self.links: list[L_co] = []
+        self.proxies: list[P_co] = []
         connections.after_end.append(self.end)
         connections.at_kill.append(self._kill)
         with moved_to(None):
             self.selector: selectors.BaseSelector = selectors.DefaultSelector()
 
     @abstractmethod
-    def new_link(self, client: MemorySocket, address: object) -> L_co:
+    def new_proxy(self, client: MemorySocket, address: object) -> P_co:
         """Create the proxy for a new client connection."""
 
     @abstractmethod
@@ -420,8 +421,8 @@ class RealServer(ABC, Generic[L_co]):
         """Ask the server whether every unanswered request is blocked by another connection."""
 
     @abstractmethod
-    def describe_wait(self, link: ServerLink) -> RequestOutcome:
-        """Describe why the request on *link* is blocked, as in `waits for the lock of pay#1`."""
+    def describe_wait(self, proxy: ServerProxy) -> RequestOutcome:
+        """Describe why the request on *proxy* is blocked, as in `waits for the lock of pay#1`."""
 
     def explain_timeout(self) -> str:
         """Return advice for the error that the server did not reply within `REPLY_TIMEOUT`."""
@@ -431,44 +432,44 @@ class RealServer(ABC, Generic[L_co]):
         """Return hints about this server to show in a failure report."""
         return []
 
-    def connect(self, client: MemorySocket, address: object) -> L_co:
+    def connect(self, client: MemorySocket, address: object) -> P_co:
         """Accept a new client connection, and return its proxy."""
         self.connections.has_lasting_data = True
-        self.links.append(self.new_link(client, address))
-        return self.links[-1]
+        self.proxies.append(self.new_proxy(client, address))
+        return self.proxies[-1]
 
-    def busy_links(self) -> list[L_co]:
+    def busy_proxies(self) -> list[P_co]:
         """Return the connections that are waiting for the server."""
-        return [link for link in self.links if link.is_busy]
+        return [proxy for proxy in self.proxies if proxy.is_busy]
 
-    def step(self, acting: ServerLink | None, send: Callable[[], object]) -> None:
+    def step(self, acting: ServerProxy | None, send: Callable[[], object]) -> None:
         """Call *send*, wait until the server is idle, and forward all replies to the clients."""
         try:
             with moved_to(None):
                 send()
                 self._settle()
-                for link in self.links:
-                    if not (link.is_busy or link.is_closed):
-                        link.flush_notifications()
+                for proxy in self.proxies:
+                    if not (proxy.is_busy or proxy.is_closed):
+                        proxy.flush_notifications()
                 self._settle()
         except OSError as error:
             raise self.connections.record_server_failure(self.url, error) from error
         self._record_waits(acting)
-        for link in self.links:
-            link.deliver()
-        self.links = [link for link in self.links if not link.is_closed]
-        for link in self.links:
-            link.offer()
+        for proxy in self.proxies:
+            proxy.deliver()
+        self.proxies = [proxy for proxy in self.proxies if not proxy.is_closed]
+        for proxy in self.proxies:
+            proxy.offer()
 
     def _settle(self) -> None:
         """Wait until every request has been answered, or is known to be blocked."""
         deadline = monotonic() + REPLY_TIMEOUT
         pause = _FIRST_PAUSE
-        while busy := self.busy_links():
+        while busy := self.busy_proxies():
             # If all requests were already blocked before this step, they probably still are. In
             # that case, skip the first wait for replies, and ask the server right away whether they
             # are blocked.
-            is_first_look = pause == _FIRST_PAUSE and all(link.is_waiting for link in busy)
+            is_first_look = pause == _FIRST_PAUSE and all(proxy.is_waiting for proxy in busy)
             if not self._pump(0 if is_first_look else pause):
                 # Stop if the server says that all unanswered requests are blocked. Read the sockets
                 # once more first, in case a reply was sent just before we asked.
@@ -485,37 +486,37 @@ class RealServer(ABC, Generic[L_co]):
             key.data()
         return bool(ready)
 
-    def _timeout_message(self, busy: Sequence[ServerLink]) -> str:
-        requests = [link.request.text for link in busy if link.request is not None]
+    def _timeout_message(self, busy: Sequence[ServerProxy]) -> str:
+        requests = [proxy.request.text for proxy in busy if proxy.request is not None]
         waited = f"no reply to `{'`, `'.join(requests)}` within {REPLY_TIMEOUT:g} s"
         return f"{waited}; {self.explain_timeout()}"
 
-    def _record_waits(self, acting: ServerLink | None) -> None:
-        waited = [link for link in self.links if link.is_waiting]
-        resumed = [link for link in waited if not link.is_busy]
+    def _record_waits(self, acting: ServerProxy | None) -> None:
+        waited = [proxy for proxy in self.proxies if proxy.is_waiting]
+        resumed = [proxy for proxy in waited if not proxy.is_busy]
         if resumed and len(waited) > 1:
             self.on_contended_resume()
-        for link in resumed:
-            link.is_waiting = False
-            link.on_unblocked()
-            if link is not acting and not link.errors:
-                link.note(RESUMED)
-        for link in self.busy_links():
-            if not link.is_waiting:
-                link.is_waiting = True
-                link.on_blocked()
-                link.note(self.describe_wait(link))
+        for proxy in resumed:
+            proxy.is_waiting = False
+            proxy.on_unblocked()
+            if proxy is not acting and not proxy.errors:
+                proxy.note(RESUMED)
+        for proxy in self.busy_proxies():
+            if not proxy.is_waiting:
+                proxy.is_waiting = True
+                proxy.on_blocked()
+                proxy.note(self.describe_wait(proxy))
 
     def on_contended_resume(self) -> None:
         """Called when several requests were blocked, and at least one of them has finished."""
 
     def _kill(self, process: System) -> None:
         """Close a killed replica's connections, so that the server rolls back its transactions."""
-        links = [link for link in self.links if link.ends_with(process)]
-        for link in links:
-            link.forget_requests()
-        if links:
-            self.step(None, partial(_close_all, links))
+        proxies = [proxy for proxy in self.proxies if proxy.ends_with(process)]
+        for proxy in proxies:
+            proxy.forget_requests()
+        if proxies:
+            self.step(None, partial(_close_all, proxies))
 
     def end(self) -> None:
         """Close all connections and wait for the server, so no locks remain for the next run."""
@@ -523,26 +524,26 @@ class RealServer(ABC, Generic[L_co]):
         with moved_to(None), self.selector:
             try:
                 if self.connections.server_error is None:
-                    self._close_links()
+                    self._close_proxies()
             except OSError as error:
                 self.connections.record_server_failure(self.url, error)
             finally:
-                for link in self.links:
-                    link.drop()
+                for proxy in self.proxies:
+                    proxy.drop()
 
-    def _close_links(self) -> None:
-        _close_all(self.links)
+    def _close_proxies(self) -> None:
+        _close_all(self.proxies)
         deadline = monotonic() + REPLY_TIMEOUT
-        while busy := self.busy_links():
+        while busy := self.busy_proxies():
             self._pump(_LONGEST_PAUSE)
             if monotonic() > deadline:
                 raise TimeoutError(self._timeout_message(busy))
 
 
-def _close_all(links: Sequence[ServerLink]) -> None:
-    """Start closing all *links* without waiting, because one may be blocked by another's lock."""
-    for link in links:
-        if link.is_waiting and link.is_busy:
-            link.interrupt()
-    for link in links:
-        link.close()
+def _close_all(proxies: Sequence[ServerProxy]) -> None:
+    """Start closing all *proxies* without waiting, because one may be blocked by another's lock."""
+    for proxy in proxies:
+        if proxy.is_waiting and proxy.is_busy:
+            proxy.interrupt()
+    for proxy in proxies:
+        proxy.close()
