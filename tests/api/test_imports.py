@@ -67,7 +67,7 @@ def test_a_plain_system_loads_no_store_broker_or_trace() -> None:
         "effactor.traces",
         "effactor_interpreters.brokers",
         "effactor_interpreters.hosts",
-        "effactor_interpreters.runtime.outbox.channel_delivery",
+        "effactor_interpreters.runtime.outbox.track_delivery",
         "effactor_interpreters.runtime.topics.subscriptions",
         "effactor_interpreters.storage.store",
         "effactor_interpreters.storage.values",

@@ -20,7 +20,7 @@ from waiting import until
 from effactor import ActorSystem, virtual
 from effactor.cli import _actor_reports
 from effactor.cli._actor_stores import run_on_store
-from effactor_interpreters.runtime.outbox import channel_delivery
+from effactor_interpreters.runtime.outbox import track_delivery
 from effactor_interpreters.storage import actor_queries
 from effactor_interpreters.storage.transactions import execute
 
@@ -170,7 +170,7 @@ def test_a_message_that_was_set_aside_is_shown_at_both_of_its_actors(
             await until(is_only_set_aside)
 
     monkeypatch.setattr(Account, "before_credit", refuse_large)
-    monkeypatch.setattr(channel_delivery, "MAX_ATTEMPTS", 1)
+    monkeypatch.setattr(track_delivery, "MAX_ATTEMPTS", 1)
     asyncio.run(main())
     sender = data(shell, "show", store, "account", payer)
     [entry] = sender["messages_from"]

@@ -14,7 +14,7 @@ from waiting import until
 
 from effactor import ActorSystem, virtual
 from effactor.cli._run_databases import run_on_database
-from effactor_interpreters.runtime.outbox import channel_delivery
+from effactor_interpreters.runtime.outbox import track_delivery
 from effactor_interpreters.storage.transactions import Transaction, execute
 
 if TYPE_CHECKING:
@@ -47,7 +47,7 @@ def test_entries_that_are_set_aside_are_listed_discarded_and_retried(
 
     with monkeypatch.context() as bug:
         bug.setattr(Account, "before_credit", refuse_large)
-        bug.setattr(channel_delivery, "MAX_ATTEMPTS", 1)
+        bug.setattr(track_delivery, "MAX_ATTEMPTS", 1)
         assert bookings_of_bob(store, 1, 200, 300, 400, 5) == [5]
     page = shell.effactor("outbox", "list", store, "--limit", "1")
     line = r".* set_aside  \S+  account/ada -> /virtual/account/bob\n    .*ValueError: too much\n"

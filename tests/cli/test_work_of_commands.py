@@ -48,14 +48,14 @@ _NUMBERS: Final = """
 _NEEDS: Final = f"'{Need('virtual', 'cart').text}'"
 _ACTORS: Final = "effactor_actors (name, version, state, kind, id)"
 _OUTBOX: Final = "effactor_outbox (sender, receiver, version, n, id, at, needs, body)"
-_CHANNELS: Final = "effactor_channels (sender, receiver, needs, holder, expires)"
+_TRACKS: Final = "effactor_channels (sender, receiver, needs, holder, expires)"
 _ROWS: Final = (
     (_ACTORS, "'cart/' || i, 1, '0', 'cart', '' || i"),
     (_ACTORS, "'cart/gone' || i, 1, NULL, NULL, 'gone' || i"),
     (_OUTBOX, f"'cart/' || i, 'timer t', 1, 0, 'timer-' || i, 4e9, {_NEEDS}, '[]'"),
     (_OUTBOX, f"'cart/' || i, '/virtual/cart/' || (i + 1), 1, 1, '' || i, 4e9, {_NEEDS}, '[]'"),
-    (_CHANNELS, f"'cart/' || i, 'timer t', {_NEEDS}, '', 4e9"),
-    (_CHANNELS, f"'cart/' || i, '/virtual/cart/' || (i + 1), {_NEEDS}, '', 4e9"),
+    (_TRACKS, f"'cart/' || i, 'timer t', {_NEEDS}, '', 4e9"),
+    (_TRACKS, f"'cart/' || i, '/virtual/cart/' || (i + 1), {_NEEDS}, '', 4e9"),
 )
 
 

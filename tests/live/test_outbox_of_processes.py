@@ -50,10 +50,10 @@ def test_the_credits_of_a_killed_process_are_booked_once_and_in_order(store: str
     asyncio.run(next_process())
 
 
-def test_two_systems_that_write_one_channel_lose_and_reorder_nothing(
+def test_two_systems_that_write_one_track_lose_and_reorder_nothing(
     store: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Their leases end at once, so they also take the channel from each other."""
+    """Their leases end at once, so they also take the track from each other."""
 
     async def send(system: ActorSystem, amounts: range) -> None:
         for cents in amounts:

@@ -317,10 +317,10 @@ class _Checker:
             if is_owed and tell.message not in positions:
                 yield Violation(Wrong.LOST, tell)
             elif is_owed and tell.run is not None:
-                channel = (self._runs[tell.run].actor, tell.actor)
-                if positions[tell.message] < latest[channel]:
+                track = (self._runs[tell.run].actor, tell.actor)
+                if positions[tell.message] < latest[track]:
                     yield Violation(Wrong.REORDERED, tell)
-                latest[channel] = positions[tell.message]
+                latest[track] = positions[tell.message]
 
     def check_timers(self) -> Iterator[Violation]:
         changes: defaultdict[str, list[TimerSet | TimerCancelled]] = defaultdict(list)

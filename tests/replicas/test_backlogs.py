@@ -72,8 +72,8 @@ class Gate(Actor[str]):
 
 @pytest.fixture(autouse=True)
 def small_limits(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(limits, "MAX_CHANNELS_OF_RECEIVER", LIMIT)
-    monkeypatch.setattr(limits, "FAILING_CHANNELS_OF_RECEIVER", 2)
+    monkeypatch.setattr(limits, "MAX_TRACKS_OF_RECEIVER", LIMIT)
+    monkeypatch.setattr(limits, "FAILING_TRACKS_OF_RECEIVER", 2)
     monkeypatch.setattr(limits, "CLAIMED_AT_ONCE", LIMIT)
     monkeypatch.setattr(limits, "MAX_RECEIVERS_OF_GROUP", 5)
     monkeypatch.setattr(Mailer, "transport", Mailer.transport)  # this restores it afterwards
@@ -160,8 +160,8 @@ async def test_nor_does_its_backlog_that_a_dead_process_has_left(
 ) -> None:
     with slow_mails_held():
         await send(first, "model", "slow")
-        # Copy that channel for other senders, and last for another receiver.
-        channel = """
+        # Copy that track for other senders, and last for another receiver.
+        track = """
             INSERT INTO effactor_channels (sender, receiver, needs, holder, expires, length)
             SELECT $1, replace(receiver, 'slow', $2), needs, 'dead', $3, 1 FROM effactor_channels
             WHERE sender = 'diary/model'
@@ -173,7 +173,7 @@ async def test_nor_does_its_backlog_that_a_dead_process_has_left(
         """
         for number, mailer in enumerate([*["slow"] * SENDERS, "quick"]):
             await query(first, entry, str(number), mailer)
-            await query(first, channel, str(number), mailer, float(number))
+            await query(first, track, str(number), mailer, float(number))
         store_of(first).database.hints.wake_all()
         await until(lambda: Mailer.sent["quick model"])
         await until(lambda: max(in_memory(first), in_memory(second)) <= MOST_IN_MEMORY)
@@ -181,7 +181,7 @@ async def test_nor_does_its_backlog_that_a_dead_process_has_left(
     assert Mailer.sent["slow model"] == 1 + SENDERS
 
 
-def test_a_receiver_that_is_down_delays_nobody_and_none_of_its_channels_waits_in_memory() -> None:
+def test_a_receiver_that_is_down_delays_nobody_and_none_of_its_tracks_waits_in_memory() -> None:
     async def scenario() -> None:
         back_at = clock() + 300
 
@@ -219,7 +219,7 @@ def test_messages_that_wait_for_a_failed_restart_still_count_towards_the_limit(
             for sender in range(SENDERS):
                 await send_from(system, sender, partial(mailer.tell, str(sender)))
                 await asyncio.sleep(1)
-            assert in_memory(system) <= MOST_IN_MEMORY + limits.FAILING_CHANNELS_OF_RECEIVER
+            assert in_memory(system) <= MOST_IN_MEMORY + limits.FAILING_TRACKS_OF_RECEIVER
             await asyncio.sleep(100)
             assert len(Mailer.sent) == SENDERS
 
@@ -234,7 +234,7 @@ def test_messages_that_wait_for_a_failed_restart_still_count_towards_the_limit(
         (ConnectionError, list("abcdefgh")),
     ],
 )
-def test_channels_that_keep_failing_make_way(error: type[Exception], mailers: list[str]) -> None:
+def test_tracks_that_keep_failing_make_way(error: type[Exception], mailers: list[str]) -> None:
     async def transport(mail: str) -> None:
         attempts[mail] += 1
         if "bad" in mail:
@@ -364,16 +364,16 @@ def test_many_busy_timers_stay_in_the_store_and_delay_no_message_for_their_class
 
 
 @on_each_store
-async def test_a_channel_that_another_process_has_taken_over_stays_with_it(
+async def test_a_track_that_another_process_has_taken_over_stays_with_it(
     first: ActorSystem, second: ActorSystem
 ) -> None:
     with slow_mails_held():
         await send(first, "one", "slow")
-        channels = "SELECT sender, receiver, needs, holder FROM effactor_channels"
-        [row] = await query(first, channels)
-        lost = outbox.HeldChannel(*row)._replace(holder="an earlier holder")
+        tracks = "SELECT sender, receiver, needs, holder FROM effactor_channels"
+        [row] = await query(first, tracks)
+        lost = outbox.HeldTrack(*row)._replace(holder="an earlier holder")
         await store_of(second).database.write(partial(outbox.move_to_backlog, [lost], 0.0))
-        assert await query(first, channels) == [row]
+        assert await query(first, tracks) == [row]
 
 
 def test_the_gauge_has_the_age_of_the_oldest_entry_even_if_that_is_in_a_backlog() -> None:

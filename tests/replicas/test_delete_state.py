@@ -157,9 +157,9 @@ async def test_a_late_delivery_of_a_deleted_actor_does_not_remove_its_new_timer(
         await system.delete_state(ADA)
     async with replicas(1) as [system]:
         await system.ask(ADA, once(10, "new", "a"))
-        channel = outbox.HeldChannel("diary/ada", "timer a", "", "a paused process")
-        progress = outbox.ChannelProgress([outbox.OutboxEntry(*old)])
-        await store_of(system).database.write(partial(outbox.advance, channel, progress, 1))
+        track = outbox.HeldTrack("diary/ada", "timer a", "", "a paused process")
+        progress = outbox.TrackProgress([outbox.OutboxEntry(*old)])
+        await store_of(system).database.write(partial(outbox.advance, track, progress, 1))
         await until_delivered(system)
         assert await system.ask(ADA, read) == ["new"]
 

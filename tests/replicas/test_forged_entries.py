@@ -19,7 +19,7 @@ from effactor_interpreters.storage.values import class_names
 if TYPE_CHECKING:
     from effactor import ActorSystem
 
-CHANNEL = """
+TRACK = """
     INSERT INTO effactor_channels (sender, receiver, needs, holder, expires, length)
     VALUES ('forger', 'receiver', $1, '', 0, 1)
 """
@@ -30,7 +30,7 @@ ENTRY = """
 
 
 async def forge(system: ActorSystem, need: list[str], path: str) -> None:
-    await query(system, CHANNEL, json.dumps(need))
+    await query(system, TRACK, json.dumps(need))
     await query(system, ENTRY, json.dumps(need), json.dumps([path, "hi", {"headers": {}}, None]))
     store_of(system).database.hints.wake_all()
 

@@ -91,11 +91,11 @@ def test_an_entry_that_is_delivered_twice_enters_the_inbox_once() -> None:
     advance = outbox.advance
     forgotten = []
 
-    def forgetting_once(channel, progress, limit):
+    def forgetting_once(track, progress, limit):
         if not progress.is_empty and not forgotten:
             forgotten.append(progress)
-            progress = outbox.ChannelProgress()
-        return advance(channel, progress, limit)
+            progress = outbox.TrackProgress()
+        return advance(track, progress, limit)
 
     async def scenario(sim: Simulation) -> None:
         async with replicas(1) as (system,):

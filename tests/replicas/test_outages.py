@@ -19,7 +19,7 @@ from effactor.brokers import MemoryBroker
 from effactor.errors import MailboxFull, StoreFailed
 from effactor.interpreters import Simulation, simulate
 from effactor.topics import topic
-from effactor_interpreters.runtime.outbox import channel_delivery, limits
+from effactor_interpreters.runtime.outbox import limits, track_delivery
 from effactor_interpreters.runtime.outbox.relays import outbox_of
 from effactor_interpreters.runtime.system.actor_system import system_of
 from effactor_interpreters.storage.transactions import execute_many
@@ -81,13 +81,13 @@ async def send_dead(system: ActorSystem, senders: int, to: Any = WEBHOOKS) -> No
         SELECT $1, receiver, 1, 0, $1, at, needs, replace(body, 'dead 0', $1) FROM effactor_outbox
         WHERE sender = 'diary/dead 0'
     """
-    channel = """
+    track = """
         INSERT INTO effactor_channels (sender, receiver, needs, holder, expires, length)
         SELECT sender, receiver, needs, '', at, 1 FROM effactor_outbox WHERE sender = $1
     """
     await send(system, "dead 0", to=to)
     names = [(f"dead {number}",) for number in range(1, senders)]
-    for sql in entry, channel:
+    for sql in entry, track:
         await store_of(system).database.write(partial(execute_many, sql, names))
     store_of(system).database.hints.wake_all()
 
@@ -165,7 +165,7 @@ def test_a_healthy_sender_waits_for_few_of_the_messages_that_fail_slowly() -> No
             await send_dead(system, 40)
             await asyncio.sleep(3 * 40 * 5)
             await send(system, "healthy")
-            await asyncio.sleep((limits.FAILING_CHANNELS_OF_RECEIVER + 1) * 5 + 1)
+            await asyncio.sleep((limits.FAILING_TRACKS_OF_RECEIVER + 1) * 5 + 1)
             assert network.delivered == ["healthy"]
             await system.shutdown("now")
 
@@ -188,14 +188,14 @@ def test_a_concurrent_receiver_that_is_back_gets_more_and_more_messages_at_once(
 
 
 @on_each_store
-async def test_channels_that_have_failed_deliver_each_message_once_and_in_order(
+async def test_tracks_that_have_failed_deliver_each_message_once_and_in_order(
     first: ActorSystem, second: ActorSystem
 ) -> None:
     network = new_network()
     network.error = partial(StoreFailed, "other.db", "it is away")
     with (
-        mock.patch.object(channel_delivery, "_FIRST_PAUSE", 0.01),
-        mock.patch.object(limits, "FAILING_CHANNELS_OF_RECEIVER", 2),
+        mock.patch.object(track_delivery, "_FIRST_PAUSE", 0.01),
+        mock.patch.object(limits, "FAILING_TRACKS_OF_RECEIVER", 2),
     ):
         for number, system in enumerate([first, second] * 3):
             await send(system, str(number), f"{number} dead", f"{number} next")
@@ -233,7 +233,7 @@ def test_a_success_also_resets_the_pauses_of_a_later_page(monkeypatch: pytest.Mo
             await asyncio.sleep(10)  # the next attempt is at the second 15
             assert network.delivered == ["dead", "flaky"]
 
-    monkeypatch.setattr(channel_delivery, "_PAGE_SIZE", 1)
+    monkeypatch.setattr(track_delivery, "_PAGE_SIZE", 1)
     in_virtual_time(scenario)
 
 

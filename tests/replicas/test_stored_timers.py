@@ -37,7 +37,7 @@ from effactor import (
 )
 from effactor.actors import Middleware, cancel_timer, schedule_once
 from effactor.interpreters import Simulation, simulate
-from effactor_interpreters.runtime.outbox import channel_delivery, limits, relay
+from effactor_interpreters.runtime.outbox import limits, relay, track_delivery
 from effactor_interpreters.runtime.outbox.relays import outbox_of
 from effactor_interpreters.runtime.system.actor_system import system_of
 from effactor_interpreters.storage.outbox import entries as outbox
@@ -616,8 +616,8 @@ async def test_storing_the_next_tick_does_not_deadlock_with_a_commit_that_cancel
     async with replicas(1, postgres_url) as [system]:
         await system.ask(ADA, every(DAY))
         [[tick]] = await query(system, "SELECT id FROM effactor_outbox")
-        channel = outbox.HeldChannel("diary/ada", "timer job", "", "")
-        next_tick = partial(timers.schedule_next_tick, channel, tick, 1, 0)
+        track = outbox.HeldTrack("diary/ada", "timer job", "", "")
+        next_tick = partial(timers.schedule_next_tick, track, tick, 1, 0)
         database: Any = store_of(system).database
         commit = await getattr(database, "_connect")()  # noqa: B009 - it is private
         try:
@@ -639,7 +639,7 @@ async def test_storing_the_next_tick_does_not_deadlock_with_a_commit_that_cancel
 async def test_a_timer_that_holds_up_the_others_is_reported(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
-    monkeypatch.setattr(channel_delivery, "_SLOW_AFTER", 0)
+    monkeypatch.setattr(track_delivery, "_SLOW_AFTER", 0)
     monkeypatch.setattr(relay, "_INTERVAL", 0.01)
     monkeypatch.setattr(Diary, "on_line", lambda *_: until(lambda: caplog.text))
     async with replicas(1, str(tmp_path / "shop.db")) as [system]:
@@ -652,18 +652,18 @@ async def test_a_timer_that_holds_up_the_others_is_reported(
 async def test_a_timer_whose_actor_stops_just_after_the_claim_stays_ahead_of_the_later_ones(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    async def stop_and_run(delivery: channel_delivery.TimerDelivery) -> None:
+    async def stop_and_run(delivery: track_delivery.TimerDelivery) -> None:
         await diary.stop()
         await diary.join()
         await run(delivery)
 
-    run = channel_delivery.TimerDelivery.run
+    run = track_delivery.TimerDelivery.run
     async with replicas(1) as [system]:
         diary = await system.spawn(Diary, "one")
         await diary.ask(once(1, "a"))
         await diary.ask(once(1.5, "b"))
         with monkeypatch.context() as patch:
-            patch.setattr(channel_delivery.TimerDelivery, "run", stop_and_run)
+            patch.setattr(track_delivery.TimerDelivery, "run", stop_and_run)
             await asyncio.sleep(3)
         diary = await system.spawn(Diary, "one")
         await until_delivered(system)

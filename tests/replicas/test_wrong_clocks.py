@@ -130,7 +130,7 @@ async def test_the_server_lets_no_timer_be_claimed_early(postgres_url: str) -> N
     async with replica(postgres_url, 0) as system:
         await system.ask(ADA, once(DAY, "ring"))
         [[needs, due]] = await query(system, "SELECT needs, expires FROM effactor_channels")
-        claim = partial(outbox.claim, outbox.ChannelLease("early", due), needs, due, [], 1)
+        claim = partial(outbox.claim, outbox.TrackLease("early", due), needs, due, [], 1)
         assert await store_of(system).database.write(claim) == []
 
 

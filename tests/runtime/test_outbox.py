@@ -40,7 +40,7 @@ from effactor.errors import StoreFailed
 from effactor.interpreters import Simulation, simulate
 from effactor.testing import crash_sweep
 from effactor.topics import free_publish, free_subscribe, topic
-from effactor_interpreters.runtime.outbox import channel_delivery, relay
+from effactor_interpreters.runtime.outbox import relay, track_delivery
 from effactor_interpreters.runtime.outbox.relays import outbox_of
 from effactor_interpreters.runtime.persistence.stores import stores_of
 from effactor_interpreters.runtime.system.actor_system import system_of
@@ -427,7 +427,7 @@ async def test_an_entry_with_which_processes_die_is_set_aside_alone() -> None:
     await leave_entries("deadly", "harmless")
     async with ActorSystem(store=BANK) as system:
         died = "UPDATE effactor_channels SET holder = 'dead', crashes = $1"
-        change = partial(execute, died, channel_delivery.MAX_CRASHES - 1)
+        change = partial(execute, died, track_delivery.MAX_CRASHES - 1)
         await store_of(system).database.write(change)
         got = await receiver(system)
         await delivered(system)
@@ -440,7 +440,7 @@ async def test_an_entry_with_which_processes_die_is_set_aside_alone() -> None:
 
 
 @simulated
-async def test_a_failing_entry_holds_back_its_channel_until_it_is_set_aside(
+async def test_a_failing_entry_holds_back_its_track_until_it_is_set_aside(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
     async with ActorSystem(store=BANK) as system:
@@ -469,7 +469,7 @@ async def test_the_attempts_of_all_processes_count_together() -> None:
     await leave_entries("bad", "last")
     got: list[Any] = []
     stops = OneForOneStrategy(decider={ValueError: Directive.STOP})
-    for _ in range(channel_delivery.MAX_ATTEMPTS + 1):
+    for _ in range(track_delivery.MAX_ATTEMPTS + 1):
         async with ActorSystem(store=BANK, strategy=stops) as system:
             got = await receiver(system, refuse_bad)
             await asyncio.sleep(10)
@@ -634,7 +634,7 @@ async def test_the_dead_letter_of_an_entry_that_cannot_be_decoded_has_no_hidden_
 
 
 @simulated
-async def test_discarding_the_entries_of_a_receiver_that_is_gone_ends_their_channel() -> None:
+async def test_discarding_the_entries_of_a_receiver_that_is_gone_ends_their_track() -> None:
     await leave_entries("a", id="gone")
     async with ActorSystem(store=BANK) as system:
         await store_of(system).database.write(partial(outbox.discard, ["gone"]))
@@ -704,15 +704,15 @@ def test_a_holder_that_was_replaced_gets_no_more_entries_and_sets_none_aside(
         async with ActorSystem() as system:
             write = stores_of(system_of(system)).at("test", tmp_path / BANK).database.write
             new = [outbox.NewEntry("b", "needs", entry_id, "") for entry_id in "xy"]
-            lease = outbox.ChannelLease("old", 5)
+            lease = outbox.TrackLease("old", 5)
             [old] = await write(partial(outbox.add, "a", 1, new, lease, 0))
-            claim = partial(outbox.claim, outbox.ChannelLease("new", 20), "needs")
+            claim = partial(outbox.claim, outbox.TrackLease("new", 20), "needs")
             assert await write(partial(claim, 4, [], 9)) == []
             [current] = await write(partial(claim, 5, [], 9))
             failed = outbox.FailedAttempt(old.entries[0], 10, "", is_last=True)
-            progress = outbox.ChannelProgress((), failed)
+            progress = outbox.TrackProgress((), failed)
             assert await write(partial(outbox.advance, old, progress, 9)) == []
-            rest = await write(partial(outbox.advance, current, outbox.ChannelProgress(), 9))
+            rest = await write(partial(outbox.advance, current, outbox.TrackProgress(), 9))
             assert [entry.id for entry in rest] == ["x", "y"]
 
     asyncio.run(main())
@@ -720,7 +720,7 @@ def test_a_holder_that_was_replaced_gets_no_more_entries_and_sets_none_aside(
 
 @pytest.mark.search
 @simulated
-async def test_a_living_process_keeps_its_channel_and_reports_a_delivery_that_hangs(
+async def test_a_living_process_keeps_its_track_and_reports_a_delivery_that_hangs(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
     url = "postgresql://db/bank"

@@ -278,7 +278,7 @@ def _add_actor(random: Random, actor: str) -> Transaction[None]:
     yield from execute(sql, actor)
     for name in random.sample(["poll", "expire"], random.randint(0, 2)):
         yield from timers.apply(actor, 1, _timer(random, actor, name), NOW)
-    lease = outbox.ChannelLease("ours", NOW)
+    lease = outbox.TrackLease("ours", NOW)
     yield from outbox.add(actor, 1, _entries(random, actor), lease, NOW)
 
 
@@ -311,7 +311,7 @@ def _commit(random: Random, actor: str, count: int) -> ActorCommit:
         None if random.random() < 0.2 else state,
         replies,
         entries,
-        outbox.ChannelLease(f"commit of {actor}", NOW + 1) if entries else None,
+        outbox.TrackLease(f"commit of {actor}", NOW + 1) if entries else None,
         timer_changes,
         [_ReplicaFence("gone" if _is_rare(random, count) else OWNER)],
         keeps_lease,
@@ -351,7 +351,7 @@ def _searches_for_timers(random: Random, count: int) -> Transaction[Members]:
 
 
 def _deliveries(kind: Kind, random: Random, count: int) -> Transaction[Members]:
-    """Record the progress of channels, several of which have one sender, or one receiver."""
+    """Record the progress of tracks, several of which have one sender, or one receiver."""
     is_of_timers = kind is Kind.ADVANCE_TIMER
     for actor in _names(random, count):
         yield from _add_actor(random, actor)
@@ -362,20 +362,20 @@ def _deliveries(kind: Kind, random: Random, count: int) -> Transaction[Members]:
         if receiver.startswith(outbox.TIMER_PREFIX) != is_of_timers:
             continue
         holder = random.choice(["ours", "ours", "ours", "old"])
-        channel = outbox.HeldChannel(sender, receiver, "needs", holder, crashes)
+        track = outbox.HeldTrack(sender, receiver, "needs", holder, crashes)
         rows = yield from execute(outbox._NEXT_ENTRIES, sender, receiver, 10)
         entries = [outbox.OutboxEntry(*row) for row in rows]
         delivered = random.randint(0, len(entries))
         failed = None
         if delivered < len(entries) and random.random() < 0.5:
             failed = outbox.FailedAttempt(entries[delivered], 1, sender, random.random() < 0.5)
-        progress = outbox.ChannelProgress(entries[:delivered], failed)
+        progress = outbox.TrackProgress(entries[:delivered], failed)
         choices: list[Callable[[], Transaction[Any]]] = [
-            partial(outbox.advance, channel, progress, random.choice([1, 100])),
-            partial(outbox.release, channel, progress, NOW + random.randint(0, 9)),
+            partial(outbox.advance, track, progress, random.choice([1, 100])),
+            partial(outbox.release, track, progress, NOW + random.randint(0, 9)),
         ]
         if is_of_timers:
-            choices.append(partial(timers.schedule_next_tick, channel, entries[0].id, 2, NOW + 5))
+            choices.append(partial(timers.schedule_next_tick, track, entries[0].id, 2, NOW + 5))
         members.append(Shareable(kind, (sender, receiver), random.choice(choices)))
     return _by_key(members)
 
@@ -393,5 +393,5 @@ DRAWINGS: Final[dict[Kind, Drawing]] = {
     Kind.RELEASE_ACTOR: _releases_of_actors,
     Kind.FIND_TIMER: _searches_for_timers,
     Kind.ADVANCE_TIMER: partial(_deliveries, Kind.ADVANCE_TIMER),
-    Kind.ADVANCE_CHANNEL: partial(_deliveries, Kind.ADVANCE_CHANNEL),
+    Kind.ADVANCE_TRACK: partial(_deliveries, Kind.ADVANCE_TRACK),
 }

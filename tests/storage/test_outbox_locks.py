@@ -13,11 +13,11 @@ from effactor_interpreters.storage import store as store_module
 from effactor_interpreters.storage.outbox import entries as outbox
 from effactor_interpreters.storage.outbox import timers
 from effactor_interpreters.storage.outbox.entries import (
-    ChannelLease,
-    ChannelProgress,
-    HeldChannel,
+    HeldTrack,
     NewEntry,
     OutboxEntry,
+    TrackLease,
+    TrackProgress,
 )
 from effactor_interpreters.storage.store import (
     ActorCommit,
@@ -36,7 +36,7 @@ if TYPE_CHECKING:
 
 NOW = 100.0
 NEEDS = "card"
-LEASE = ChannelLease("ada", expires=NOW)
+LEASE = TrackLease("ada", expires=NOW)
 CARD = StoredName("card", "ada", "card/ada")
 REPLY = StoredReply("deposit", NOW, "Deposit 00", "5")
 
@@ -51,27 +51,27 @@ def entry(entry_id: str) -> NewEntry:
     return NewEntry("receiver", NEEDS, entry_id, "null")
 
 
-def add(entry_id: str, version: int) -> Transaction[list[HeldChannel]]:
+def add(entry_id: str, version: int) -> Transaction[list[HeldTrack]]:
     return outbox.add("sender", version, [entry(entry_id)], LEASE, NOW)
 
 
-def advance_past_entries(channel: HeldChannel) -> Transaction[list[OutboxEntry]]:
-    return outbox.advance(channel, ChannelProgress(delivered=channel.entries), limit=10)
+def advance_past_entries(track: HeldTrack) -> Transaction[list[OutboxEntry]]:
+    return outbox.advance(track, TrackProgress(delivered=track.entries), limit=10)
 
 
-def claim(holder: str) -> Transaction[list[HeldChannel]]:
-    return outbox.claim(ChannelLease(holder, NOW + 10), NEEDS, NOW, [holder], limit=10)
+def claim(holder: str) -> Transaction[list[HeldTrack]]:
+    return outbox.claim(TrackLease(holder, NOW + 10), NEEDS, NOW, [holder], limit=10)
 
 
-async def test_a_holder_finds_an_entry_that_is_added_while_it_empties_its_channel(
+async def test_a_holder_finds_an_entry_that_is_added_while_it_empties_its_track(
     tables: Tables,
 ) -> None:
-    [channel] = await tables.write(add("first", version=1))
-    found = await tables.write_during(add("second", version=2), advance_past_entries(channel))
+    [track] = await tables.write(add("first", version=1))
+    found = await tables.write_during(add("second", version=2), advance_past_entries(track))
     assert [each.id for each in found] == ["second"]
 
 
-async def test_an_entry_that_is_added_while_its_channel_is_deleted_opens_a_new_one(
+async def test_an_entry_that_is_added_while_its_track_is_deleted_opens_a_new_one(
     tables: Tables,
 ) -> None:
     [old] = await tables.write(add("first", version=1))
@@ -80,7 +80,7 @@ async def test_an_entry_that_is_added_while_its_channel_is_deleted_opens_a_new_o
     assert await tables.value("SELECT count(*) FROM effactor_channels") == 1
 
 
-async def test_an_entry_that_is_added_while_the_last_one_is_discarded_keeps_its_channel(
+async def test_an_entry_that_is_added_while_the_last_one_is_discarded_keeps_its_track(
     tables: Tables,
 ) -> None:
     await tables.write(add("first", version=1))
@@ -88,7 +88,7 @@ async def test_an_entry_that_is_added_while_the_last_one_is_discarded_keeps_its_
     assert await tables.value("SELECT count(*) FROM effactor_channels") == 1
 
 
-async def test_of_two_claims_at_once_only_the_first_gets_the_channel(tables: Tables) -> None:
+async def test_of_two_claims_at_once_only_the_first_gets_the_track(tables: Tables) -> None:
     await tables.write(add("first", version=1))
     assert await tables.write_during(claim("bob"), claim("eve")) == []
     assert await tables.value("SELECT holder FROM effactor_channels") == "bob"
@@ -97,8 +97,8 @@ async def test_of_two_claims_at_once_only_the_first_gets_the_channel(tables: Tab
 async def test_a_new_holder_begins_with_the_first_entry_that_is_left(tables: Tables) -> None:
     await tables.write(add("first", version=1))
     await tables.write(add("second", version=2))
-    [channel] = await tables.write(claim("bob"))
-    found = await tables.write(outbox.advance(channel, ChannelProgress(), limit=10))
+    [track] = await tables.write(claim("bob"))
+    found = await tables.write(outbox.advance(track, TrackProgress(), limit=10))
     assert [each.id for each in found] == ["first", "second"]
 
 
@@ -130,8 +130,8 @@ async def test_the_next_tick_of_a_timer_does_not_outlast_the_deletion_of_its_act
     tick = timers.TimerId.new("/card", "digest", "0" * 32)
     timer = timers.NewTimer("poll", NOW, tick, NEEDS, "null")
     await tables.write(timers.apply(CARD.key, 1, timer, NOW))
-    channel = HeldChannel(CARD.key, "timer poll", NEEDS, "bob")
-    next_tick = timers.schedule_next_tick(channel, tick.text, 1, NOW)
+    track = HeldTrack(CARD.key, "timer poll", NEEDS, "bob")
+    next_tick = timers.schedule_next_tick(track, tick.text, 1, NOW)
     if is_tick_first:
         await tables.write_during(next_tick, timers.cancel_all(CARD.key))
     else:

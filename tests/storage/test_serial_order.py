@@ -43,7 +43,7 @@ USES: Final = [
     "actor_record Kind.FIND_TIMER",
     "admitter Kind.READ_ARRIVALS",
     "admitter Kind.READ_REQUESTS",
-    "channel_delivery self._kind_of_writes",
+    "track_delivery self._kind_of_writes",
     "driver Kind.APPEND_TO_JOURNAL",
     "driver Kind.END_RUN",
     "engine Kind.START_RUN",

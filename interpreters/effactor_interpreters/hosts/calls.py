@@ -55,7 +55,7 @@ Outcome: TypeAlias = Literal["value", "raised", "refused", "lost"]
 """
 
 OutletName: TypeAlias = Literal["stream", "events", "sends", "counts", "progress"]
-"""The side channels on which a running call can send items back to its caller.
+"""The side streams on which a running call can send items back to its caller.
 
 * "stream": the items of a streamed reply
 * "events": the events of subtasks
@@ -296,7 +296,7 @@ class CallConnection:
             self.calls.pop(number).end(CallResult(kind, value))
 
     def outlet(self, number: int, name: OutletName) -> ItemReceiver:
-        """Return the receiver for the items that call *number* sends on the channel *name*."""
+        """Return the receiver for the items that call *number* sends on the stream *name*."""
         outlets = self.calls[number].outlets or {}
         return outlets[name]
 

@@ -22,9 +22,9 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from effactor.actors._virtual import ROOT, VirtualId
 from effactor_interpreters.storage.actor_leases import process_of
 from effactor_interpreters.storage.outbox import entries as outbox
-from effactor_interpreters.storage.outbox.channel_keys import shortened
 from effactor_interpreters.storage.outbox.entries import ListedEntry, Selection, text_or_placeholder
 from effactor_interpreters.storage.outbox.timers import TimerId
+from effactor_interpreters.storage.outbox.track_keys import shortened
 from effactor_interpreters.storage.store import whole_id_of
 from effactor_interpreters.storage.transactions import as_key, as_text, execute
 

@@ -50,10 +50,10 @@ class Kind(Enum):
     SAVE_ACTOR = auto()
     RELEASE_ACTOR = auto()
     FIND_TIMER = auto()
-    # An actor's commit locks its timers before its other channels. A batch with both sorts of
-    # channels would lock them in another order, and could deadlock with that commit.
+    # An actor's commit locks its timers before its other tracks. A batch with both sorts of
+    # tracks would lock them in another order, and could deadlock with that commit.
     ADVANCE_TIMER = auto()
-    ADVANCE_CHANNEL = auto()
+    ADVANCE_TRACK = auto()
 
 
 @final

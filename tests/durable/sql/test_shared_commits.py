@@ -290,7 +290,7 @@ async def test_a_lost_answer_to_a_batch_of_starts_leaves_no_run_without_a_driver
 
 @pytest.mark.parametrize(
     "kind",
-    [Kind.TAKE_ACTOR, Kind.SAVE_ACTOR, Kind.ADVANCE_TIMER, Kind.ADVANCE_CHANNEL],
+    [Kind.TAKE_ACTOR, Kind.SAVE_ACTOR, Kind.ADVANCE_TIMER, Kind.ADVANCE_TRACK],
     ids=lambda kind: kind.name,
 )
 async def test_a_lost_answer_to_a_batch_of_actors_applies_nothing_twice(

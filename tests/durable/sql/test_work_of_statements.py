@@ -74,7 +74,7 @@ MOST_WORK: Final = 600
 NOW: Final = 1e9
 CALL: Final = ProgramCall("sync", "sync()", "digest", "{}")
 ENDING: Final = Ending("succeeded", "", "null")
-LEASE: Final = outbox.ChannelLease("ada", NOW)
+LEASE: Final = outbox.TrackLease("ada", NOW)
 NEEDS: Final = '["actor", "/mail"]'
 ENTRY: Final = outbox.NewEntry("busy", "mail", "new", "")
 OWNED: Final = ("small", "big", "long")
@@ -226,9 +226,9 @@ def of_actors() -> dict[str, Transaction[Any]]:
     lease = actor_leases.LeaseTerms("actor 1", "ada", 5, lambda: NOW)
     tick = timers.TimerId.new("/actor", "digest", "0" * 32)
     timer = timers.NewTimer("poll", NOW, tick, "mail", "")
-    channel = outbox.HeldChannel("actor 1", "busy", "mail", "ada", crashes=1)
+    track = outbox.HeldTrack("actor 1", "busy", "mail", "ada", crashes=1)
     failure = outbox.FailedAttempt(outbox.OutboxEntry(2, 0, "", ""), 1, "", is_last=False)
-    progress = outbox.ChannelProgress([outbox.OutboxEntry(1, 0, "", "")], failure)
+    progress = outbox.TrackProgress([outbox.OutboxEntry(1, 0, "", "")], failure)
     return {
         "take lease": actor_leases.take(lease, None, NOW, "id 1", None),
         "want lease": actor_leases.want(lease, NOW),
@@ -246,15 +246,15 @@ def of_actors() -> dict[str, Transaction[Any]]:
         "find held replies": execute(store._FIND_REPLY, 0, NOW),
         "prune replies": execute(store._PRUNE, NOW, 5),
         "add entry": outbox.add("actor 1", 10**9, [ENTRY], LEASE, NOW),
-        "advance channel": outbox.advance(channel, progress, 5),
-        "release channel": outbox.release(channel, progress, NOW),
+        "advance channel": outbox.advance(track, progress, 5),
+        "release channel": outbox.release(track, progress, NOW),
         "renew channels": outbox.renew(["ada"], NOW),
         "poll channels": outbox.first_expiries(["ada"], NOW),
         "age of the outbox": outbox.due_age(NOW),
         "age of an outbox in which nothing is due": outbox.due_age(0),
         "count of an outbox in which nothing is due": outbox.count_entries(0),
-        "move to backlog": outbox.move_to_backlog([channel._replace(needs=NEEDS)], NOW),
-        "set channels aside": outbox.set_aside_channels("damaged", 5),
+        "move to backlog": outbox.move_to_backlog([track._replace(needs=NEEDS)], NOW),
+        "set channels aside": outbox.set_aside_tracks("damaged", 5),
         "claim channels": outbox.claim(LEASE, "mail", NOW, ["ada"], 5),
     }
 
@@ -356,7 +356,7 @@ def may_be_costly(statement: StatementWork, plans: str) -> bool:
     if "FROM effactor_limits WHERE waiting > 0" in statement.sql:
         return True
     # A generic plan expects a LIMIT that is a parameter to return a tenth of all rows, and a holder
-    # to have as many channels as were released. So Postgres does not choose that plan by itself,
+    # to have as many tracks as were released. So Postgres does not choose that plan by itself,
     # which "auto" shows.
     is_overestimated = "LIMIT $" in statement.sql or "WHERE holder {IN" in statement.sql
     return plans == "force_generic_plan" and is_overestimated

@@ -54,7 +54,7 @@ if TYPE_CHECKING:
 THIS_RELEASE: Final = JOURNALS / NEWEST
 NOT_IN_JOURNALS: Final[dict[str, set[str]]] = {
     "kinds of needs": {"address"},  # it needs Redis
-    "Need": {"failures"},  # only a channel has it, until its next success
+    "Need": {"failures"},  # only a track has it, until its next success
     # The journal of Postgres has requests, but we look for columns only in those of SQLite.
     "columns": {name for name in declared_words()["columns"] if name.startswith("requests.")},
     # On Temporal, these need a worker that dies, or whose code does not fit.

@@ -72,7 +72,7 @@ from effactor.programs import (
 )
 from effactor.sqlalchemy import transaction
 from effactor.topics import Codec, free_publish, free_publish_gather, free_subscribe, topic
-from effactor_interpreters.runtime.outbox import channel_delivery
+from effactor_interpreters.runtime.outbox import track_delivery
 from effactor_interpreters.runtime.outbox.receivers import Receivers
 from effactor_interpreters.runtime.persistence.stores import stores_of
 from effactor_interpreters.runtime.system.actor_system import system_of
@@ -634,7 +634,7 @@ async def begin(stores: Stores) -> None:
         patch.object(Receivers, "send", _fail_to_send),
         patch.object(Receivers, "send_timer", side_effect=ConnectionError),
         patch.object(Receivers, "copy_of_timer", return_value=None),
-        patch.object(channel_delivery, "MAX_ATTEMPTS", 1),
+        patch.object(track_delivery, "MAX_ATTEMPTS", 1),
     ):
         await _second_deployment(stores)
 

@@ -5,12 +5,12 @@ They are stored in the handler's commit, and delivered afterwards, at least once
 * `holding`: collects them while the handler runs; what is stored, sent from memory, or refused
 * `receivers`: encodes and sends each kind of entry, and knows which receivers this process has
 * `unencoded_broadcasts`: finds the topics of the entries that commit d51329ad0 has stored
-* `channel_delivery`: sends the entries from one sender to one receiver, in order; the pauses
+* `track_delivery`: sends the entries from one sender to one receiver, in order; the pauses
   between attempts, and after how many failures or crashes an entry is set aside; the next tick of
   a periodic timer
-* `limits`: how many channels a process delivers at once, for one receiver and for one class; how
+* `limits`: how many tracks a process delivers at once, for one receiver and for one class; how
   often it retries a receiver that keeps failing
-* `relay`: the leases of one store's channels; takes over from a process that has died; how long a
+* `relay`: the leases of one store's tracks; takes over from a process that has died; how long a
   shutdown keeps delivering
 * `relays`: gives each store of a system its relay
 

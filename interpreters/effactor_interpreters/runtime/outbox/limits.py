@@ -1,34 +1,34 @@
-"""`DeliveryLimits`: bounds the channels in a relay's memory, so that no receiver uses up all room.
+"""`DeliveryLimits`: bounds the tracks in a relay's memory, so that no receiver uses up all room.
 
-Each receiver has a limit of its own. A channel that finds its receiver at that limit moves to the
+Each receiver has a limit of its own. A track that finds its receiver at that limit moves to the
 receiver's *backlog*, which is a separate queue in the database: see `Need.backlog_of`. So a poll
-finds the channels of other receivers without reading the backlog, however long that is.
+finds the tracks of other receivers without reading the backlog, however long that is.
 
-The second limit is on how many receivers of one *group* we claim channels for. A group is a class
+The second limit is on how many receivers of one *group* we claim tracks for. A group is a class
 of virtual actors, or all other receivers of one kind. Timers form groups of their own, in which
 the actor is the receiver. This limit keeps us from starting a million actors after a downtime. It
 does not apply to our own commits, because their receivers are in memory already.
 
 A claim takes a whole batch, so it can exceed a limit by that much. That keeps claims rare. It also
-lets a backlog go first, because a new channel begins only below the limit.
+lets a backlog go first, because a new track begins only below the limit.
 
-A channel that has failed twice in a row is *failing*. Such channels form groups of their own, so
+A track that has failed twice in a row is *failing*. Such tracks form groups of their own, so
 they take no room from healthy senders. A receiver has few places for them, and each failure makes
 their backlog rest. That bounds the load of an outage, however many senders it has. A success causes
 no rest and adds a place, so the backlog drains at full speed when the receiver is back. We never
 guess whether the receiver or the message is at fault: each message gets its first two attempts.
 
-Two kinds of channels do not count:
+Two kinds of tracks do not count:
 
-* A channel whose message the receiver has stashed. The message that ends the stashing might
+* A track whose message the receiver has stashed. The message that ends the stashing might
   otherwise wait in the backlog for ever.
-* A channel to a broker in memory. From a backlog, another process could claim it, and our
+* A track to a broker in memory. From a backlog, another process could claim it, and our
   subscribers would never get its messages.
 
 Rejected: one limit for the whole relay, or for each `Need`. A slow receiver fills it, and then
 holds up all others, or all others of its class.
 
-Rejected: letting a failed channel keep its place during its pause. That bounds the load too, but a
+Rejected: letting a failed track keep its place during its pause. That bounds the load too, but a
 hundred messages that always fail then shut out all other senders.
 """
 
@@ -38,21 +38,21 @@ from itertools import takewhile
 from typing import TYPE_CHECKING, Final, NamedTuple, final
 
 from effactor.topics._broker import BrokerBackend
-from effactor_interpreters.storage.outbox.channel_keys import backlog_name
+from effactor_interpreters.storage.outbox.track_keys import backlog_name
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor_interpreters.storage.outbox.entries import HeldChannel
+    from effactor_interpreters.storage.outbox.entries import HeldTrack
     from effactor_interpreters.storage.outbox.needs import Need
 
 CLAIMED_AT_ONCE: Final = 100
-MAX_CHANNELS_OF_RECEIVER: Final = 100
+MAX_TRACKS_OF_RECEIVER: Final = 100
 MAX_RECEIVERS_OF_GROUP: Final = 1000
-FAILING_CHANNELS_OF_RECEIVER: Final = 10
-"""The places that a receiver has for failing channels, until one of them succeeds."""
+FAILING_TRACKS_OF_RECEIVER: Final = 10
+"""The places that a receiver has for failing tracks, until one of them succeeds."""
 FAILURES_PER_SECOND: Final = 10
-"""How often the failing channels of one receiver may fail again, on average, in one process."""
+"""How often the failing tracks of one receiver may fail again, on average, in one process."""
 
 _FAILING_AFTER: Final = 2  # failures in a row
 _FORGET_PACE_AFTER: Final = 60.0  # seconds
@@ -63,7 +63,7 @@ def is_for_broker_in_memory(need: Need) -> bool:
 
 
 def is_failing(need: Need) -> bool:
-    """Return whether the channels with this *need* share their receiver's places for retries."""
+    """Return whether the tracks with this *need* share their receiver's places for retries."""
     if need.timer or is_for_broker_in_memory(need):
         return False
     return need.failure_count >= _FAILING_AFTER
@@ -82,24 +82,24 @@ class _Group(NamedTuple):
 
 
 class _Pace(NamedTuple):
-    """How many failing channels of one receiver we may deliver at once, and from when."""
+    """How many failing tracks of one receiver we may deliver at once, and from when."""
 
     places: int
     rests_until: float
 
 
-def _receiver_of(need: Need, channel: HeldChannel) -> str:
-    return backlog_name(channel.sender if need.timer else channel.receiver)
+def _receiver_of(need: Need, track: HeldTrack) -> str:
+    return backlog_name(track.sender if need.timer else track.receiver)
 
 
-def _key_of(channel: HeldChannel) -> str:
-    """Identify a delivery. A channel can be claimed again before its last delivery has ended."""
-    return f"{channel.holder} {channel.sender} {channel.receiver}"
+def _key_of(track: HeldTrack) -> str:
+    """Identify a delivery. A track can be claimed again before its last delivery has ended."""
+    return f"{track.holder} {track.sender} {track.receiver}"
 
 
 @final
 class DeliveryLimits:
-    """Counts the channels that a relay is delivering, by group and by receiver."""
+    """Counts the tracks that a relay is delivering, by group and by receiver."""
 
     def __init__(self, clock: Callable[[], float]) -> None:
         self._clock = clock
@@ -113,7 +113,7 @@ class DeliveryLimits:
         return len(self._receivers(need).get(backlog_name(receiver), ()))
 
     def _pace(self, need: Need, receiver: str) -> _Pace:
-        first_pace = _Pace(FAILING_CHANNELS_OF_RECEIVER, self._clock())
+        first_pace = _Pace(FAILING_TRACKS_OF_RECEIVER, self._clock())
         return self._paces.get((_Group.of(need), backlog_name(receiver)), first_pace)
 
     def _rest(self, need: Need, receiver: str) -> float:
@@ -123,43 +123,43 @@ class DeliveryLimits:
         return self._pace(need, receiver).places - self._count(need, receiver)
 
     def _has_room_for_batch(self, need: Need, receiver: str) -> bool:
-        """Return whether half of the places for failing channels are free. It keeps claims rare."""
+        """Return whether half of the places for failing tracks are free. It keeps claims rare."""
         return self._free_places(need, receiver) >= self._count(need, receiver)
 
-    def add(self, need: Need, channel: HeldChannel) -> None:
-        """Count a channel whose delivery begins."""
+    def add(self, need: Need, track: HeldTrack) -> None:
+        """Count a track whose delivery begins."""
         if is_for_broker_in_memory(need):
             return
         receivers = self._groups.setdefault(_Group.of(need), {})
-        receivers.setdefault(_receiver_of(need, channel), set()).add(_key_of(channel))
+        receivers.setdefault(_receiver_of(need, track), set()).add(_key_of(track))
 
-    def remove(self, need: Need, channel: HeldChannel) -> bool:
-        """Stop counting a channel, if we do. Return whether that has made room for a claim."""
+    def remove(self, need: Need, track: HeldTrack) -> bool:
+        """Stop counting a track, if we do. Return whether that has made room for a claim."""
         receivers = self._receivers(need)
-        receiver = _receiver_of(need, channel)
-        channels = receivers.get(receiver, set())
-        if _key_of(channel) not in channels:
+        receiver = _receiver_of(need, track)
+        tracks = receivers.get(receiver, set())
+        if _key_of(track) not in tracks:
             return False
-        channels.remove(_key_of(channel))
-        if not channels:
+        tracks.remove(_key_of(track))
+        if not tracks:
             del receivers[receiver]
         if is_failing(need):
             return self._has_room_for_batch(need, receiver)
-        if channels:
-            return len(channels) == MAX_CHANNELS_OF_RECEIVER
+        if tracks:
+            return len(tracks) == MAX_TRACKS_OF_RECEIVER
         return len(receivers) == MAX_RECEIVERS_OF_GROUP - 1
 
     def on_attempt_ended(self, need: Need, receiver: str, *, has_failed: bool) -> None:
-        """Slow down the failing channels of a receiver after a failure, or else speed them up."""
+        """Slow down the failing tracks of a receiver after a failure, or else speed them up."""
         if not is_failing(need):
             return
         now = self._clock()
         pace = self._pace(need, receiver)
         rests_until = max(pace.rests_until, now)
         if has_failed:
-            pace = _Pace(FAILING_CHANNELS_OF_RECEIVER, rests_until + 1 / FAILURES_PER_SECOND)
+            pace = _Pace(FAILING_TRACKS_OF_RECEIVER, rests_until + 1 / FAILURES_PER_SECOND)
         else:
-            pace = _Pace(min(pace.places + 1, MAX_CHANNELS_OF_RECEIVER), rests_until)
+            pace = _Pace(min(pace.places + 1, MAX_TRACKS_OF_RECEIVER), rests_until)
         paces = self._paces
         changed = (_Group.of(need), backlog_name(receiver))
         paces.pop(changed, None)
@@ -168,22 +168,22 @@ class DeliveryLimits:
         for key in list(old):
             del paces[key]
 
-    def may_begin(self, need: Need, channel: HeldChannel) -> bool:
-        """Return whether we deliver a channel that we hold, or else move it to its backlog."""
+    def may_begin(self, need: Need, track: HeldTrack) -> bool:
+        """Return whether we deliver a track that we hold, or else move it to its backlog."""
         if need.backlog_of or need.timer:
             return True
         if is_failing(need):
             # Each recent failure still takes a place. So a few senders need no backlog.
-            recent_failures = self._rest(need, channel.receiver) * FAILURES_PER_SECOND
-            return self._free_places(need, channel.receiver) > recent_failures
-        return self._count(need, channel.receiver) < MAX_CHANNELS_OF_RECEIVER
+            recent_failures = self._rest(need, track.receiver) * FAILURES_PER_SECOND
+            return self._free_places(need, track.receiver) > recent_failures
+        return self._count(need, track.receiver) < MAX_TRACKS_OF_RECEIVER
 
     def rest_of(self, need: Need) -> float:
-        """Return for how many more seconds we claim no channel with this *need*."""
+        """Return for how many more seconds we claim no track with this *need*."""
         return self._rest(need, need.backlog_of)
 
     def claim_size(self, need: Need) -> int:
-        """Return how many more channels with this *need* there is room for in one claim."""
+        """Return how many more tracks with this *need* there is room for in one claim."""
         receiver = backlog_name(need.backlog_of)
         if receiver not in self._receivers(need) and self.is_group_full(need):
             return 0
@@ -194,7 +194,7 @@ class DeliveryLimits:
 
     def is_receiver_full(self, need: Need, receiver: str) -> bool:
         """Return whether a backlog of this receiver would have to wait."""
-        return self._count(need, receiver) > MAX_CHANNELS_OF_RECEIVER
+        return self._count(need, receiver) > MAX_TRACKS_OF_RECEIVER
 
     def is_group_full(self, need: Need) -> bool:
         """Return whether a further receiver of this group would have to wait for a claim."""

@@ -12,7 +12,7 @@ Invariants:
 * We copy each timer once. If it fails, the messages proceed, and the outbox retries it.
 * A message with no due timer in its actor costs no further statement.
 
-Rejected: letting the message wait until the outbox has delivered the timers. Their channel may be
+Rejected: letting the message wait until the outbox has delivered the timers. Their track may be
 held by a dead process, or by another replica whose copy of the actor waits for our lease.
 """
 

@@ -33,40 +33,40 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Container
 
     from effactor_interpreters.runtime.state.cell import Cell
-    from effactor_interpreters.simulation.events.events import Channel, SimulatedEvent
+    from effactor_interpreters.simulation.events.events import LineKey, SimulatedEvent
 
 DEFAULT_ORDER: Final = attrgetter("order")
 
 
 class MessageQueues:
-    """The undelivered messages of each channel.
+    """The undelivered messages of each line.
 
     Attributes:
-        lines: The messages by channel. No list is empty.
-        channels: The keys of `lines`, by receiver.
+        lines: The messages by sender and receiver. No list is empty.
+        line_keys: The keys of `lines`, by receiver.
     """
 
-    __slots__ = ("channels", "lines")
+    __slots__ = ("line_keys", "lines")
 
     def __init__(self) -> None:
-        self.lines: dict[Channel, list[MessageArrival]] = {}
-        self.channels: dict[Cell, dict[Channel, None]] = {}
+        self.lines: dict[LineKey, list[MessageArrival]] = {}
+        self.line_keys: dict[Cell, dict[LineKey, None]] = {}
 
-    def open(self, channel: Channel) -> list[MessageArrival]:
-        """Return the queue of *channel*, which the caller must not leave empty."""
-        line = self.lines.get(channel)
+    def open(self, line_key: LineKey) -> list[MessageArrival]:
+        """Return the queue of *line_key*, which the caller must not leave empty."""
+        line = self.lines.get(line_key)
         if line is None:
-            line = self.lines[channel] = []
-            self.channels.setdefault(channel[1], {})[channel] = None
+            line = self.lines[line_key] = []
+            self.line_keys.setdefault(line_key[1], {})[line_key] = None
         return line
 
-    def close(self, channel: Channel) -> None:
-        """Remove the queue of *channel*."""
-        del self.lines[channel]
-        channels = self.channels[channel[1]]
-        del channels[channel]
-        if not channels:
-            del self.channels[channel[1]]
+    def close(self, line_key: LineKey) -> None:
+        """Remove the queue of *line_key*."""
+        del self.lines[line_key]
+        line_keys = self.line_keys[line_key[1]]
+        del line_keys[line_key]
+        if not line_keys:
+            del self.line_keys[line_key[1]]
 
 
 class ReadyEvents:
@@ -80,7 +80,7 @@ class ReadyEvents:
         unordered: The replies and program starts, oldest first.
         takings: For some actors with an inbox, what they can take from it. Each entry is dropped
             when its actor changes.
-        changed_lines: The channels whose queues have changed since the last `update`.
+        changed_lines: The keys of the lines that have changed since the last `update`.
         changed_cells: The actors whose state or inbox may have changed since then.
         on_line_change: If set, it is called with the first message of each queue that has changed.
     """
@@ -89,12 +89,12 @@ class ReadyEvents:
         self.events: list[SimulatedEvent] = []
         self.unordered: dict[SimulatedEvent, None] = {}
         self.takings: dict[Cell, list[TakingFromInbox]] = {}
-        self.changed_lines: set[Channel] = set()
+        self.changed_lines: set[LineKey] = set()
         self.changed_cells: set[Any] = set()
         self.on_line_change: Callable[[SimulatedEvent], object] | None = None
         self._queues = queues
         self._unstashed = unstashed
-        self._firsts: dict[Channel, MessageArrival] = {}  # the messages among `events`
+        self._firsts: dict[LineKey, MessageArrival] = {}  # the messages among `events`
         # For actors with several queues: their condition when we last examined all of these.
         self._conditions: dict[Cell, tuple[int, bool, bool]] = {}
         # The event that becomes void if a wait ends, by the `id` of that wait's reply object.
@@ -119,10 +119,10 @@ class ReadyEvents:
                     self.forget_takings(cell)
             self.changed_cells.clear()
         if self.changed_lines:
-            channels = self.changed_lines
+            line_keys = self.changed_lines
             self.changed_lines = set()
-            for channel in channels:
-                self._update_line(channel)
+            for line_key in line_keys:
+                self._update_line(line_key)
 
     # ------------------------------------------------------------ replies and program starts
 
@@ -155,28 +155,28 @@ class ReadyEvents:
 
     def on_removed(self, event: MessageArrival) -> None:
         """Note that a message has left its queue."""
-        channel = event.channel
-        if self._firsts.get(channel) is event:
-            del self._firsts[channel]
+        line_key = event.line_key
+        if self._firsts.get(line_key) is event:
+            del self._firsts[line_key]
             self._withdraw(event)
-        if event.line or channel in self._firsts:
-            self.changed_lines.add(channel)
+        if event.line or line_key in self._firsts:
+            self.changed_lines.add(line_key)
         if type(event.reply) is ReplyProxy:
             self._unwatch(event, event.reply.asked)
 
     def _update_cells(self) -> None:
         for cell in self.changed_cells:
-            channels = self._queues.channels.get(cell, ())
+            line_keys = self._queues.line_keys.get(cell, ())
             before = self._conditions.pop(cell, None)
-            if len(channels) > 1:
+            if len(line_keys) > 1:
                 # Most handlers end within their step, which changes nothing for the other senders.
                 condition = self._conditions[cell] = (cell.state, cell.starting, cell.is_alive)
                 if condition == before:
                     continue
-            self.changed_lines.update(channels)
+            self.changed_lines.update(line_keys)
 
-    def _update_line(self, channel: Channel) -> None:
-        first = self._first_wanted(channel)
+    def _update_line(self, line_key: LineKey) -> None:
+        first = self._first_wanted(line_key)
         ready = None
         if first is not None:
             cell = first.cell
@@ -184,29 +184,29 @@ class ReadyEvents:
             if not is_behind_stash and first.enabled():
                 ready = first
             if is_behind_stash or cell.own_router is not None or not self._watch_message(first):
-                self.changed_lines.add(channel)
+                self.changed_lines.add(line_key)
             if self.on_line_change is not None:
                 self.on_line_change(first)
-        before = self._firsts.get(channel)
+        before = self._firsts.get(line_key)
         if ready is before:
             return
         if before is not None:
-            del self._firsts[channel]
+            del self._firsts[line_key]
             self._withdraw(before)
         if ready is not None:
-            self._firsts[channel] = ready
+            self._firsts[line_key] = ready
             insort(self.events, ready, key=DEFAULT_ORDER)
 
-    def _first_wanted(self, channel: Channel) -> MessageArrival | None:
+    def _first_wanted(self, line_key: LineKey) -> MessageArrival | None:
         """Drop the cancelled messages from the front of a queue, and return its first message."""
-        line = self._queues.lines.get(channel)
+        line = self._queues.lines.get(line_key)
         if line is None:
             return None
         while line and line[0].is_cancelled():
             self.on_removed(line.pop(0))
         if line:
             return line[0]
-        self._queues.close(channel)
+        self._queues.close(line_key)
         return None
 
     def _withdraw(self, event: SimulatedEvent) -> None:
@@ -262,4 +262,4 @@ class ReadyEvents:
         if type(ask) is TakingFromInbox:
             self.changed_cells.add(ask.cell)
         else:
-            self.changed_lines.add(ask.channel)
+            self.changed_lines.add(ask.line_key)

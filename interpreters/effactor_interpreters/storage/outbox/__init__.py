@@ -2,7 +2,7 @@
 
 * `entries`: the messages that persistent actors have sent, and the leases for delivering them
 * `needs`: what a process must have to deliver an entry of the outbox
-* `channel_keys`: shortens the texts of a channel that would overflow an index of Postgres
+* `track_keys`: shortens the texts of a track that would overflow an index of Postgres
 * `timers`: the timers of persistent actors, which are outbox entries that are due later
 * `message_seeds`: the ids of what a handler sends, which stay the same after a restore
 

@@ -1,18 +1,20 @@
 """SQL for the outbox, which stores persistent actors' outgoing messages until they are delivered.
 
-A *channel* is the queue of entries from one sender to one receiver. A channel has a row for as long
+Stored names, the SQL and the texts about damaged rows say "channel" for a track.
+
+A *track* is the queue of entries from one sender to one receiver. A track has a row for as long
 as it has entries to deliver, and one process at a time holds its lease. The delivery code is in
 runtime/outbox.
 
 Invariants:
 
-* A transaction locks a channel's row before it adds entries or deletes the channel. So the lease
-  holder finds all later entries, and no entry is left without a channel.
+* A transaction locks a track's row before it adds entries or deletes the track. So the lease
+  holder finds all later entries, and no entry is left without a track.
 * A holder always starts with the oldest remaining entry. So first deliveries are in order even if
   a lease has expired too early. The lease only serves to keep duplicates rare.
 * An entry that was set aside stays in its table, with the reason, and blocks no other entry.
 * A holder deletes only entries that it has delivered, never one that `retry` has since restored.
-* A transaction that locks several channels of messages does so in the order of their keys.
+* A transaction that locks several tracks of messages does so in the order of their keys.
 * A damaged row fails no statement that serves other rows. If we can do without the value, such as
   a count, we ignore it. Otherwise its entries are not delivered, and `list_entries` shows them.
 """
@@ -22,9 +24,9 @@ from __future__ import annotations
 from itertools import chain
 from typing import TYPE_CHECKING, Final, Literal, NamedTuple, TypeAlias
 
-from effactor_interpreters.storage.outbox.channel_keys import backlog_name, texts_to_store
 from effactor_interpreters.storage.outbox.message_seeds import without_seeds
 from effactor_interpreters.storage.outbox.needs import Need, is_need
+from effactor_interpreters.storage.outbox.track_keys import backlog_name, texts_to_store
 from effactor_interpreters.storage.transactions import as_key, as_text, execute, execute_many
 
 if TYPE_CHECKING:
@@ -60,7 +62,7 @@ DAMAGED_COLUMN: Final = f"""CASE
     ELSE ''
 END"""
 
-_ENTER_CHANNEL: Final = f"""
+_ENTER_TRACK: Final = f"""
     INSERT INTO effactor_channels AS channel (sender, receiver, needs, holder, expires, length)
     VALUES ($1, $2, $3, $4, $5, $6) {{AFTER_NEIGHBORS}}
     ON CONFLICT (sender, receiver) DO UPDATE SET length = $6 + CASE
@@ -72,7 +74,7 @@ ADD_ENTRY: Final = """
     INSERT INTO effactor_outbox (sender, receiver, version, n, id, at, needs, body)
     VALUES ($1, $2, $3, $4, $5, $6, $7, $8)
 """
-LOCK_CHANNEL: Final = """
+LOCK_TRACK: Final = """
     SELECT holder FROM effactor_channels WHERE sender = $1 AND receiver = $2 {FOR_UPDATE}
 """
 _NEXT_ENTRIES: Final = f"""
@@ -94,7 +96,7 @@ _SET_ASIDE_DAMAGED: Final = f"""
     UPDATE effactor_outbox AS entry SET state = 'set_aside', error = $3
     WHERE sender = $1 AND receiver = $2 AND state = 'waiting' AND {DAMAGED_COLUMN} = $4
 """  # noqa: S608 - of constants
-_DELETE_CHANNELS_WITH_NEEDS: Final = """
+_DELETE_TRACKS_WITH_NEEDS: Final = """
     DELETE FROM effactor_channels WHERE (sender, receiver) IN (
         SELECT sender, receiver FROM effactor_channels
         WHERE needs IN ($1, CAST($1 AS text)) LIMIT $2 {SKIP_LOCKED}
@@ -113,7 +115,7 @@ _SET_ASIDE_ALL: Final = """
 _FORGET_CRASHES: Final = """
     UPDATE effactor_channels SET crashes = 0 WHERE sender = $1 AND receiver = $2 AND crashes > 0
 """
-DELETE_CHANNEL: Final = "DELETE FROM effactor_channels WHERE sender = $1 AND receiver = $2"
+DELETE_TRACK: Final = "DELETE FROM effactor_channels WHERE sender = $1 AND receiver = $2"
 _RELEASE: Final = """
     UPDATE effactor_channels SET holder = '', expires = $3, needs = coalesce($4, needs)
     WHERE sender = $1 AND receiver = $2
@@ -130,7 +132,7 @@ _RENEW: Final = """
 
 
 def _is_claimable(own_holders: str, now: str) -> str:
-    """Return the condition for taking over a due `channel`. The arguments are SQL parameters.
+    """Return the condition for taking over a due row `channel`. The arguments are SQL parameters.
 
     A timer must wait while another timer of its actor is due earlier, or is being delivered.
     """
@@ -149,9 +151,9 @@ def _is_claimable(own_holders: str, now: str) -> str:
     END"""  # noqa: S608 - of constants
 
 
-# Steps through the index from one value of `needs` to the next. GROUP BY would read all channels.
+# Steps through the index from one value of `needs` to the next. GROUP BY would read all tracks.
 # https://wiki.postgresql.org/wiki/Loose_indexscan
-_OTHER_CHANNELS: Final = f"""
+_OTHER_TRACKS: Final = f"""
     WITH RECURSIVE all_needs (need) AS (
         SELECT (SELECT needs FROM effactor_channels WHERE needs IS NOT NULL ORDER BY needs LIMIT 1)
         UNION ALL
@@ -198,7 +200,7 @@ _SELECTED_ENTRIES: Final = """
         ON channel.sender = entry.sender AND channel.receiver = entry.receiver
 """
 _SELECTED_NEEDS: Final = f"SELECT DISTINCT entry.needs, channel.needs FROM {_SELECTED_ENTRIES}"  # noqa: S608 - of constants
-# Each entry with what is damaged in it or in its channel. $2 lists the intact needs.
+# Each entry with what is damaged in it or in its track. $2 lists the intact needs.
 _CHECKED_ENTRIES: Final = f"""(
     SELECT entry.sender, entry.receiver, version, n, at, entry.needs, body, attempts, error, state,
         {_SHOWN_ID} AS id,
@@ -226,14 +228,14 @@ _ENTRIES_TO_RETRY: Final = f"""
     WHERE (state = 'set_aside' AND damage = '') OR damage IN {_REPAIRED_BY_RETRY}
     ORDER BY sender, receiver, version, n
 """  # noqa: S608 - of constants
-_SELECTED_CHANNELS: Final = """
+_SELECTED_TRACKS: Final = """
     SELECT DISTINCT sender, receiver FROM effactor_outbox WHERE SELECTED ORDER BY sender, receiver
 """
 _DELETE_SELECTED: Final = "DELETE FROM effactor_outbox WHERE SELECTED RETURNING 1"
 
 
-class ChannelLease(NamedTuple):
-    """The temporary right to deliver the messages of some channels (sender-receiver queues).
+class TrackLease(NamedTuple):
+    """The temporary right to deliver the messages of some tracks (sender-receiver queues).
 
     Attributes:
         holder: An id that is unique to the transaction which took the lease.
@@ -278,8 +280,8 @@ class OutboxEntry(NamedTuple):
     damage: str = ""
 
 
-class HeldChannel(NamedTuple):
-    """A channel (one sender's queue to one receiver) whose lease this process holds.
+class HeldTrack(NamedTuple):
+    """A track (one sender's queue to one receiver) whose lease this process holds.
 
     Attributes:
         holder: The holder id of the lease.
@@ -310,8 +312,8 @@ class FailedAttempt(NamedTuple):
     is_last: bool
 
 
-class ChannelProgress(NamedTuple):
-    """The delivery results for a channel that have not been written to the database yet."""
+class TrackProgress(NamedTuple):
+    """The delivery results for a track that have not been written to the database yet."""
 
     delivered: Sequence[OutboxEntry] = ()
     failed: FailedAttempt | None = None
@@ -323,7 +325,7 @@ class ChannelProgress(NamedTuple):
 
     @property
     def needs_retry(self) -> bool:
-        """Whether an entry has failed, and stays first in its channel."""
+        """Whether an entry has failed, and stays first in its track."""
         return self.failed is not None and not self.failed.is_last
 
 
@@ -346,16 +348,16 @@ class ListedEntry(NamedTuple):
 
 
 def add(
-    sender: str, version: int, entries: Sequence[NewEntry], lease: ChannelLease, now: float
-) -> Transaction[list[HeldChannel]]:
-    """Add *entries* to the outbox, and return the channels that this has created.
+    sender: str, version: int, entries: Sequence[NewEntry], lease: TrackLease, now: float
+) -> Transaction[list[HeldTrack]]:
+    """Add *entries* to the outbox, and return the tracks that this has created.
 
-    A channel is the queue for one sender-receiver pair. New channels are held under *lease*.
+    A track is the queue for one sender-receiver pair. New tracks are held under *lease*.
     """
     by_receiver: dict[str, list[OutboxEntry]] = {}
     needs: dict[str, str] = {}
     rows: list[tuple[object, ...]] = []
-    spellings: dict[str, str] = {}  # all entries of this commit for a receiver share one channel
+    spellings: dict[str, str] = {}  # all entries of this commit for a receiver share one track
     for n, new in enumerate(entries):
         key = spellings.get(new.receiver) or as_key(new.receiver)
         receiver, entry_needs = yield from texts_to_store(sender, key, new.needs)
@@ -364,67 +366,67 @@ def add(
         by_receiver.setdefault(receiver, []).append(entry)
         needs[receiver] = entry_needs
         rows.append((sender, receiver, version, n, entry.id, now, entry_needs, entry.body))
-    # In a batch, one round trip enters the channels of all members, also if only some have set
-    # timers before. So a batch too locks these channels in the order of their keys.
-    channels = [
+    # In a batch, one round trip enters the tracks of all members, also if only some have set
+    # timers before. So a batch too locks these tracks in the order of their keys.
+    tracks = [
         (sender, receiver, needs[receiver], *lease, len(by_receiver[receiver]))
         for receiver in sorted(by_receiver)
     ]
-    entered = yield from execute_many(_ENTER_CHANNEL, channels)
+    entered = yield from execute_many(_ENTER_TRACK, tracks)
     lengths: dict[str, int] = {row[0]: row[1] for row in entered}
     yield from execute_many(ADD_ENTRY, rows)
     return [
-        HeldChannel(sender, receiver, needs[receiver], lease.holder, 0, added)
+        HeldTrack(sender, receiver, needs[receiver], lease.holder, 0, added)
         for receiver, added in by_receiver.items()
         if lengths[receiver] == len(added)
     ]
 
 
 def advance(
-    channel: HeldChannel, progress: ChannelProgress, limit: int
+    track: HeldTrack, progress: TrackProgress, limit: int
 ) -> Transaction[list[OutboxEntry]]:
-    """Record delivery results, and return the channel's next entries.
+    """Record delivery results, and return the track's next entries.
 
     The list is empty if none are left, or another process has taken the lease.
     """
-    key = (channel.sender, channel.receiver)
-    if not (yield from _record(channel, progress)):
+    key = (track.sender, track.receiver)
+    if not (yield from _record(track, progress)):
         return []
     rows = yield from execute(_NEXT_ENTRIES, *key, limit)
     if not rows:
-        yield from execute(DELETE_CHANNEL, *key)
+        yield from execute(DELETE_TRACK, *key)
     return [OutboxEntry(*row) for row in rows]
 
 
 def release(
-    channel: HeldChannel, progress: ChannelProgress, due: float, needs: str | None = None
+    track: HeldTrack, progress: TrackProgress, due: float, needs: str | None = None
 ) -> Transaction[bool]:
     """Record delivery results and give up the lease. Return whether any entries remain.
 
-    No process claims them before the Unix time *due*. *needs* moves the channel to another queue.
+    No process claims them before the Unix time *due*. *needs* moves the track to another queue.
     """
-    if not (yield from advance(channel, progress, 1)):
+    if not (yield from advance(track, progress, 1)):
         return False
-    yield from execute(_RELEASE, channel.sender, channel.receiver, due, needs)
+    yield from execute(_RELEASE, track.sender, track.receiver, due, needs)
     return True
 
 
-def move_to_backlog(channels: Sequence[HeldChannel], now: float) -> Transaction[None]:
-    """Give up the leases of *channels*, and put each at the end of the queue of its receiver."""
+def move_to_backlog(tracks: Sequence[HeldTrack], now: float) -> Transaction[None]:
+    """Give up the leases of *tracks*, and put each at the end of the queue of its receiver."""
     rows: list[tuple[object, ...]] = []
-    for channel in sorted(channels):
-        need = Need.of(channel.needs)._replace(backlog_of=backlog_name(channel.receiver))
-        rows.append((channel.sender, channel.receiver, channel.holder, need.text, now))
+    for track in sorted(tracks):
+        need = Need.of(track.needs)._replace(backlog_of=backlog_name(track.receiver))
+        rows.append((track.sender, track.receiver, track.holder, need.text, now))
     yield from execute_many(_MOVE_TO_BACKLOG, rows)
 
 
-def _record(channel: HeldChannel, progress: ChannelProgress) -> Transaction[bool]:
-    """Record delivery results, and return whether we still hold the channel's lease."""
-    key = (channel.sender, channel.receiver)
-    holders = yield from execute(LOCK_CHANNEL, *key)
+def _record(track: HeldTrack, progress: TrackProgress) -> Transaction[bool]:
+    """Record delivery results, and return whether we still hold the track's lease."""
+    key = (track.sender, track.receiver)
+    holders = yield from execute(LOCK_TRACK, *key)
     delivered = [(*key, entry.version, entry.n, entry.id) for entry in progress.delivered]
     yield from execute_many(_DELETE_ENTRY, delivered)
-    if not holders or holders[0][0] != channel.holder:
+    if not holders or holders[0][0] != track.holder:
         return False
     failed = progress.failed
     if failed is not None and failed.entry.damage:
@@ -434,7 +436,7 @@ def _record(channel: HeldChannel, progress: ChannelProgress) -> Transaction[bool
         position = (failed.entry.version, failed.entry.n)
         error = as_text(failed.error)
         yield from execute(_UPDATE_ENTRY, *key, *position, state, failed.attempts, error)
-    if channel.crashes and not progress.is_empty:
+    if track.crashes and not progress.is_empty:
         yield from execute(_FORGET_CRASHES, *key)
     return True
 
@@ -451,41 +453,41 @@ def first_expiries(own_holders: list[str], now: float) -> Transaction[dict[str, 
     have available to deliver the messages. It leaves out the timers that are due *now*, but wait
     for another timer of their actor. A key may be damaged: see `is_need`.
     """
-    rows = yield from execute(_OTHER_CHANNELS, own_holders, now)
+    rows = yield from execute(_OTHER_TRACKS, own_holders, now)
     return {needs: expires for needs, expires in rows if expires is not None}
 
 
 def claim(
-    lease: ChannelLease, needs: str, expired_by: float, own_holders: list[str], limit: int
-) -> Transaction[list[HeldChannel]]:
-    """Take over the delivery of up to *limit* channels (sender-receiver queues).
+    lease: TrackLease, needs: str, expired_by: float, own_holders: list[str], limit: int
+) -> Transaction[list[HeldTrack]]:
+    """Take over the delivery of up to *limit* tracks (sender-receiver queues).
 
-    A channel qualifies if its lease ends by the time *expired_by*, and its `needs` column equals
-    *needs*. That column names what a process must have available to deliver the channel's messages.
+    A track qualifies if its lease ends by the time *expired_by*, and its `needs` column equals
+    *needs*. That column names what a process must have available to deliver the track's messages.
     """
     rows = yield from execute(_CLAIM, *lease, needs, expired_by, own_holders, limit)
-    channels = [
-        HeldChannel(sender, receiver, needs, lease.holder, crashes)
+    tracks = [
+        HeldTrack(sender, receiver, needs, lease.holder, crashes)
         for sender, receiver, crashes in rows
         if isinstance(sender, str) and isinstance(receiver, str)  # else it has no entries
     ]
-    return sorted(channels)
+    return sorted(tracks)
 
 
-def set_aside_channels(damaged_needs: str, limit: int) -> Transaction[list[str]]:
-    """Delete up to *limit* channels with a damaged `needs`, and set their entries aside.
+def set_aside_tracks(damaged_needs: str, limit: int) -> Transaction[list[str]]:
+    """Delete up to *limit* tracks with a damaged `needs`, and set their entries aside.
 
-    Return a description of each channel. If we left them, each poll would find them again, and a
+    Return a description of each track. If we left them, each poll would find them again, and a
     timer among them would hold up the later timers of its actor.
     """
-    rows = yield from execute(_DELETE_CHANNELS_WITH_NEEDS, damaged_needs, limit)
+    rows = yield from execute(_DELETE_TRACKS_WITH_NEEDS, damaged_needs, limit)
     error = describe_damage("channel.needs")
     yield from execute_many(_SET_ASIDE_ALL, [(*key, error) for key in rows])
     return [f"{sender} -> {receiver}" for sender, receiver in rows]
 
 
 def first_body(needs: str) -> Transaction[object]:
-    """Return the body of an entry of the first channel with these *needs*, or None."""
+    """Return the body of an entry of the first track with these *needs*, or None."""
     rows = yield from execute(_FIRST_BODY, needs)
     return rows[0][0] if rows else None
 
@@ -591,17 +593,17 @@ def text_or_placeholder(text: object) -> str:
 def retry(ids: Sequence[str], now: float) -> Transaction[int]:
     """Requeue entries that were set aside, and return how many. Empty *ids* means all.
 
-    This also repairs the damage that needs no lost value, such as that of an entry's channel.
+    This also repairs the damage that needs no lost value, such as that of an entry's track.
     """
     selection = _with_ids(ids) if ids else ALL_ENTRIES
     intact_needs = yield from _intact_needs(selection)
     rows = yield from selection.execute(_ENTRIES_TO_RETRY, now, intact_needs)
     for sender, receiver, version, n, at, needs, damage in rows:
         if damage.startswith("channel."):
-            yield from execute(DELETE_CHANNEL, sender, receiver)
+            yield from execute(DELETE_TRACK, sender, receiver)
         is_timer = str(receiver).startswith(TIMER_PREFIX)
-        no_lease = ChannelLease("", max(at, now) if is_timer else now)
-        yield from execute(_ENTER_CHANNEL, sender, receiver, needs, *no_lease, 1)
+        no_lease = TrackLease("", max(at, now) if is_timer else now)
+        yield from execute(_ENTER_TRACK, sender, receiver, needs, *no_lease, 1)
         yield from execute(_UPDATE_ENTRY, sender, receiver, version, n, "waiting", 0, "")
     return len(rows)
 
@@ -609,12 +611,12 @@ def retry(ids: Sequence[str], now: float) -> Transaction[int]:
 def discard(ids: Sequence[str]) -> Transaction[int]:
     """Delete the entries with these ids, as `list_entries` shows them, and return how many."""
     selection = _with_ids(ids)
-    channels = yield from selection.execute(_SELECTED_CHANNELS)
-    yield from execute_many(LOCK_CHANNEL, [tuple(channel) for channel in channels])
+    tracks = yield from selection.execute(_SELECTED_TRACKS)
+    yield from execute_many(LOCK_TRACK, [tuple(track) for track in tracks])
     deleted = yield from selection.execute(_DELETE_SELECTED)
-    for sender, receiver in channels:
+    for sender, receiver in tracks:
         if not (yield from execute(_NEXT_ENTRIES, sender, receiver, 1)):
-            # Delete the empty channel here. If no process can deliver to its receiver, nobody else
+            # Delete the empty track here. If no process can deliver to its receiver, nobody else
             # would ever clean it up.
-            yield from execute(DELETE_CHANNEL, sender, receiver)
+            yield from execute(DELETE_TRACK, sender, receiver)
     return len(deleted)

@@ -1,10 +1,10 @@
 """`Need`: what a process must have to deliver an outbox entry. It is stored in the column `needs`.
 
-A process claims only the channels whose need it meets, so the others wait for a process that does.
+A process claims only the tracks whose need it meets, so the others wait for a process that does.
 No process meets a need of a kind that a later release has added. So an entry that earlier releases
 would misread gets a new kind.
 
-The channels with one need form a queue, in the order of their `expires`. A poll looks only at the
+The tracks with one need form a queue, in the order of their `expires`. A poll looks only at the
 head of each queue.
 """
 
@@ -28,10 +28,10 @@ class Need(NamedTuple):
         class_name: An optional hint for a process that does not know `name` yet. It is the virtual
             actor's class, or that of its virtual ancestor.
         timer: For a timer, whether it rings once or periodically. Otherwise it is empty.
-        backlog_of: The channel's receiver, if the channel has had to wait behind others for that
-            receiver. It gives these channels a queue of their own. Otherwise it is empty.
-        failures: How many attempts of the channel have failed in a row, as a digit, or empty. It
-            decides the next pause, and keeps the channel out of the queue of healthy channels.
+        backlog_of: The track's receiver, if the track has had to wait behind others for that
+            receiver. It gives these tracks a queue of their own. Otherwise it is empty.
+        failures: How many attempts of the track have failed in a row, as a digit, or empty. It
+            decides the next pause, and keeps the track out of the queue of healthy tracks.
     """
 
     kind: Literal["actor", "address", "virtual", "topic", "program", "inbox"]

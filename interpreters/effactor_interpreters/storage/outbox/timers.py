@@ -1,7 +1,7 @@
 """SQL for the timers of persistent actors.
 
-A timer is an outbox channel with one entry. The channel has no holder, and its `expires` is the
-time at which the timer is due. So the poll that finds abandoned channels also finds due timers,
+A timer is an outbox track with one entry. The track has no holder, and its `expires` is the
+time at which the timer is due. So the poll that finds abandoned tracks also finds due timers,
 and timers that are not due cost it nothing.
 
 Invariants:
@@ -16,7 +16,7 @@ Invariants:
   a downtime, and one actor's backlog does not delay other actors.
 * Due times are on the database's clock. The clock of a process only measures how much of a delay
   has passed before the commit.
-* As in entries.py, a transaction locks a channel's row before it changes the entry.
+* As in entries.py, a transaction locks a track's row before it changes the entry.
 """
 
 from __future__ import annotations
@@ -27,34 +27,34 @@ from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
 from zlib import crc32
 
 from effactor_interpreters.storage.outbox import entries as outbox
-from effactor_interpreters.storage.outbox.channel_keys import texts_to_store
 from effactor_interpreters.storage.outbox.entries import TIMER_PREFIX, OutboxEntry
 from effactor_interpreters.storage.outbox.message_seeds import with_seed_of
 from effactor_interpreters.storage.outbox.needs import is_need
+from effactor_interpreters.storage.outbox.track_keys import texts_to_store
 from effactor_interpreters.storage.transactions import as_key, execute, execute_many
 
 if TYPE_CHECKING:
-    from effactor_interpreters.storage.outbox.entries import HeldChannel
+    from effactor_interpreters.storage.outbox.entries import HeldTrack
     from effactor_interpreters.storage.transactions import Transaction
 
 _ID: Final = re.compile(r"timer-(\w{8})-(\w{0,16})-([0-9a-f]{32})")
 
-_SET_CHANNEL: Final = """
+_SET_TRACK: Final = """
     INSERT INTO effactor_channels (sender, receiver, needs, holder, expires, length)
     VALUES ($1, $2, $3, '', {CLOCK $4} + $5, 1)
     ON CONFLICT (sender, receiver) DO UPDATE
     SET needs = $3, holder = '', expires = excluded.expires, crashes = 0
     RETURNING expires
 """
-_MOVE_CHANNEL: Final = """
+_MOVE_TRACK: Final = """
     UPDATE effactor_channels SET needs = $3, holder = '', expires = $4, crashes = 0
     WHERE sender = $1 AND receiver = $2
 """
 _DELETE_ENTRY: Final = "DELETE FROM effactor_outbox WHERE sender = $1 AND receiver = $2"
 _OF_ACTOR: Final = f"sender = $1 AND {outbox.IN_RANGE_OF_TIMERS}"
-_DELETE_ALL_CHANNELS: Final = f"DELETE FROM effactor_channels WHERE {_OF_ACTOR}"  # noqa: S608 - of constants
+_DELETE_ALL_TRACKS: Final = f"DELETE FROM effactor_channels WHERE {_OF_ACTOR}"  # noqa: S608 - of constants
 _DELETE_ALL_ENTRIES: Final = f"DELETE FROM effactor_outbox WHERE {_OF_ACTOR}"  # noqa: S608 - of constants
-_REFRESH_CHANNEL: Final = """
+_REFRESH_TRACK: Final = """
     UPDATE effactor_channels SET needs = $3 WHERE sender = $1 AND receiver = $2
 """
 _READ_EQUAL_ENTRY: Final = """
@@ -86,7 +86,7 @@ def is_due(actor: str, now: str) -> str:
 
 
 # One crash may have had any cause. After more, only the outbox tries, because it counts them.
-_DUE_CHANNELS: Final = f"""
+_DUE_TRACKS: Final = f"""
     SELECT receiver, needs FROM effactor_channels AS channel
     WHERE {is_due("$1", "CAST($2 AS float8)")} AND crashes <= 1 ORDER BY expires, receiver
 """  # noqa: S608 - of constants
@@ -173,31 +173,31 @@ def apply(actor: str, version: int, change: TimerChange, now: float) -> Transact
     receiver, needs = yield from texts_to_store(
         actor, TIMER_PREFIX + as_key(change.name), given_needs
     )
-    channel = (actor, receiver)
+    track = (actor, receiver)
     if isinstance(change, CancelledTimer):
-        yield from execute(outbox.DELETE_CHANNEL, *channel)
-        yield from execute(_DELETE_ENTRY, *channel)
+        yield from execute(outbox.DELETE_TRACK, *track)
+        yield from execute(_DELETE_ENTRY, *track)
         return
     if change.id.schedule:
         # An equal periodic timer keeps its schedule, or daily deploys would put off a weekly job.
         # It keeps its seed too, so that its ticks send the same ids after a restore.
         # We still store it again if it differs, because it may outlive the old names of classes.
         any_tick = change.id._replace(tick="").text
-        yield from execute(_REFRESH_CHANNEL, *channel, needs)
-        for old_needs, old_body in (yield from execute(_READ_EQUAL_ENTRY, *channel, any_tick)):
+        yield from execute(_REFRESH_TRACK, *track, needs)
+        for old_needs, old_body in (yield from execute(_READ_EQUAL_ENTRY, *track, any_tick)):
             body = with_seed_of(old_body, change.body)
             if (needs, body) != (old_needs, old_body):
-                yield from execute(_REFRESH_ENTRY, *channel, needs, body)
+                yield from execute(_REFRESH_ENTRY, *track, needs, body)
             return
-    [[due]] = yield from execute(_SET_CHANNEL, *channel, needs, now, change.due - now)
-    yield from execute(_DELETE_ENTRY, *channel)
+    [[due]] = yield from execute(_SET_TRACK, *track, needs, now, change.due - now)
+    yield from execute(_DELETE_ENTRY, *track)
     entry = (version, 0, change.id.text, due, needs, change.body)
-    yield from execute(outbox.ADD_ENTRY, *channel, *entry)
+    yield from execute(outbox.ADD_ENTRY, *track, *entry)
 
 
 def cancel_all(actor: str) -> Transaction[None]:
     """Delete each timer of an actor, even if it is being delivered or was set aside."""
-    yield from execute(_DELETE_ALL_CHANNELS, actor)
+    yield from execute(_DELETE_ALL_TRACKS, actor)
     yield from execute(_DELETE_ALL_ENTRIES, actor)
 
 
@@ -208,14 +208,14 @@ def is_set(actor: str, message_id: str) -> Transaction[bool]:
 
 def overdue(actor: str, now: float) -> Transaction[list[OutboxEntry]]:
     """Return an actor's due timers, without those that were handled or have failed, in order."""
-    channels = yield from execute(_DUE_CHANNELS, actor, now)
-    intact = [(actor, receiver) for receiver, needs in channels if is_need(needs)]
+    tracks = yield from execute(_DUE_TRACKS, actor, now)
+    intact = [(actor, receiver) for receiver, needs in tracks if is_need(needs)]
     rows = yield from execute_many(_UNHANDLED_ENTRY, intact)
     return sorted((OutboxEntry(*row) for row in rows), key=attrgetter("at"))
 
 
 def schedule_next_tick(
-    channel: HeldChannel, delivered: str, intervals: int, due: float
+    track: HeldTrack, delivered: str, intervals: int, due: float
 ) -> Transaction[None]:
     """Replace the tick with the id *delivered* by the one that is so many *intervals* later.
 
@@ -224,10 +224,10 @@ def schedule_next_tick(
     last_id = TimerId.parse(delivered)
     assert last_id is not None
     next_id = last_id.after(intervals).text
-    key = (channel.sender, channel.receiver)
-    yield from execute(outbox.LOCK_CHANNEL, *key)
+    key = (track.sender, track.receiver)
+    yield from execute(outbox.LOCK_TRACK, *key)
     for [needs] in (yield from execute(_MOVE_TO_NEXT_TICK, *key, delivered, next_id, due)):
-        yield from execute(_MOVE_CHANNEL, *key, needs, due)
+        yield from execute(_MOVE_TRACK, *key, needs, due)
 
 
 def last_due() -> Transaction[float | None]:

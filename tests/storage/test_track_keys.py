@@ -13,11 +13,11 @@ from overlaps import new_tables
 from waiting import until
 
 from effactor import Actor, ActorSystem, actormethod, virtual
-from effactor_interpreters.runtime.outbox.limits import MAX_CHANNELS_OF_RECEIVER, DeliveryLimits
+from effactor_interpreters.runtime.outbox.limits import MAX_TRACKS_OF_RECEIVER, DeliveryLimits
 from effactor_interpreters.storage.outbox import entries as outbox
 from effactor_interpreters.storage.outbox import timers
-from effactor_interpreters.storage.outbox.channel_keys import backlog_name
 from effactor_interpreters.storage.outbox.needs import Need
+from effactor_interpreters.storage.outbox.track_keys import backlog_name
 from effactor_interpreters.storage.transactions import as_key, execute
 
 if TYPE_CHECKING:
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from overlaps import Tables
     from postgres_node import PostgresNode
 
-LEASE = outbox.ChannelLease("holder", 0.0)
+LEASE = outbox.TrackLease("holder", 0.0)
 NEED = Need("virtual", "wallet", "shop.wallets:Wallet")
 rings: list[None] = []
 
@@ -60,15 +60,15 @@ async def test_no_mix_of_long_texts_overflows_an_index(postgres_server: Postgres
             name = text(receiver_size, "receiver")
             need = NEED if kind == "virtual" else Need("actor", kind + name)
             entry = outbox.NewEntry(name, need.with_failures(9).text, "id", "[]")
-            channels = await tables.write(outbox.add(sender, 1, [entry, entry], LEASE, 0.0))
-            assert [len(channel.entries) for channel in channels] == [2]
-            await tables.write(outbox.move_to_backlog(channels, 0.0))
+            tracks = await tables.write(outbox.add(sender, 1, [entry, entry], LEASE, 0.0))
+            assert [len(track.entries) for track in tracks] == [2]
+            await tables.write(outbox.move_to_backlog(tracks, 0.0))
             await tables.write(timers.apply(sender, 2, timer(name, need), 0.0))
             await tables.write(timers.apply(sender, 3, timers.CancelledTimer(name), 0.0))
         assert not any(name.startswith(outbox.TIMER_PREFIX) for name in await receivers_in(tables))
 
 
-async def test_a_channel_that_just_fits_has_room_for_its_backlog(
+async def test_a_track_that_just_fits_has_room_for_its_backlog(
     postgres_server: PostgresNode,
 ) -> None:
     async with new_tables(postgres_server.new_schema()) as tables:
@@ -76,8 +76,8 @@ async def test_a_channel_that_just_fits_has_room_for_its_backlog(
             need = Need("actor", f"/{token(size, 'path')}")
             entry = outbox.NewEntry(token(198, "receiver"), need.with_failures(9).text, "id", "[]")
             sender = token(1300, f"sender {size}")
-            [channel] = await tables.write(outbox.add(sender, 1, [entry], LEASE, 0.0))
-            await tables.write(outbox.move_to_backlog([channel], 0.0))
+            [track] = await tables.write(outbox.add(sender, 1, [entry], LEASE, 0.0))
+            await tables.write(outbox.move_to_backlog([track], 0.0))
         assert await tables.value("SELECT count(*) FROM effactor_channels WHERE holder <> ''") == 0
 
 
@@ -89,7 +89,7 @@ async def test_keys_that_fit_keep_their_spelling(postgres_server: PostgresNode) 
         assert await receivers_in(tables) == [receiver]
 
 
-async def test_a_stored_channel_that_fits_only_when_compressed_keeps_its_spelling(
+async def test_a_stored_track_that_fits_only_when_compressed_keeps_its_spelling(
     postgres_server: PostgresNode,
 ) -> None:
     sender = "s" * 1300
@@ -115,8 +115,8 @@ def test_the_backlog_of_a_long_name_counts_the_deliveries_of_its_receiver(
     backlog = NEED._replace(backlog_of=spelling(receiver))
     limits = DeliveryLimits(lambda: 0.0)
     assert limits.claim_size(backlog) > 0
-    for sender in range(MAX_CHANNELS_OF_RECEIVER + 1):
-        limits.add(NEED, outbox.HeldChannel(str(sender), receiver, NEED.text, "holder"))
+    for sender in range(MAX_TRACKS_OF_RECEIVER + 1):
+        limits.add(NEED, outbox.HeldTrack(str(sender), receiver, NEED.text, "holder"))
     assert limits.claim_size(backlog) == 0
 
 

@@ -1,13 +1,13 @@
-"""Keeps the row of an outbox channel within Postgres's limit for an index entry.
+"""Keeps the row of an outbox track within Postgres's limit for an index entry.
 
 `effactor_channels_by_expiry` has three texts: the sender, the receiver and the need. Each is short
 enough alone, but not with the other two. The sender is the key of an actor, and never changes. So
-we shorten the receiver, which only names the channel, and then the path in the need.
+we shorten the receiver, which only names the track, and then the path in the need.
 
 Invariants:
 
 * Texts that fit keep their spelling.
-* A channel that has entries keeps the spelling of its receiver, even if that would not fit
+* A track that has entries keeps the spelling of its receiver, even if that would not fit
   uncompressed. Otherwise messages could overtake those of an earlier release, and a timer of that
   release could not be cancelled.
 
@@ -34,8 +34,8 @@ _FIND_RECEIVER: Final = """
 """
 
 
-class ChannelTexts(NamedTuple):
-    """The columns `receiver` and `needs` of a channel and of its entries."""
+class TrackTexts(NamedTuple):
+    """The columns `receiver` and `needs` of a track and of its entries."""
 
     receiver: str
     needs: str
@@ -55,7 +55,7 @@ def is_shortened(name: str) -> bool:
     return "\t" in name
 
 
-@lru_cache(maxsize=1024)  # the relay asks several times for each channel
+@lru_cache(maxsize=1024)  # the relay asks several times for each track
 def backlog_name(receiver: str) -> str:
     """Return the `Need.backlog_of` for a receiver. For such a name, return the name itself."""
     return receiver if len(json.dumps(receiver)) <= _SHORT else _digest(receiver)
@@ -65,10 +65,10 @@ def _fits(*texts: str) -> bool:
     return sum(len(text.encode()) for text in texts) <= _ROOM
 
 
-def texts_to_store(sender: str, receiver: str, needs: str) -> Transaction[ChannelTexts]:
-    """Choose the spellings for the channel from *sender* to *receiver*, which are keys.
+def texts_to_store(sender: str, receiver: str, needs: str) -> Transaction[TrackTexts]:
+    """Choose the spellings for the track from *sender* to *receiver*, which are keys.
 
-    *needs* is empty if the caller only looks for the channel.
+    *needs* is empty if the caller only looks for the track.
     """
     if len(receiver.encode()) > _SHORT:
         short = shortened(receiver)
@@ -80,4 +80,4 @@ def texts_to_store(sender: str, receiver: str, needs: str) -> Transaction[Channe
         need = Need.of(needs)
         if need.kind in {"actor", "address"}:
             needs = need._replace(name=shortened(need.name)).text
-    return ChannelTexts(receiver, needs)
+    return TrackTexts(receiver, needs)

@@ -1,4 +1,4 @@
-"""`ChannelDelivery`: sends the outbox entries of one channel (a sender-receiver pair) in order.
+"""`TrackDelivery`: sends the outbox entries of one track (a sender-receiver pair) in order.
 
 Invariants:
 
@@ -9,9 +9,9 @@ Invariants:
 * An unavailable store or broker, or a full mailbox, does not count against the entry. Then the
   attempts continue, with the same growing pauses.
 * An entry whose row is damaged, or whose handler raises a declared error, is set aside at once.
-* A channel never waits in memory. After a failure it is released with a due time, and the process
+* A track never waits in memory. After a failure it is released with a due time, and the process
   that claims it then makes the next attempt.
-* A channel that is never empty makes way for channels that wait.
+* A track that is never empty makes way for tracks that wait.
 
 `TimerDelivery` does the same for a timer that is due. A periodic timer is never set aside because
 of failed attempts: it must outlast an outage of whatever its handler calls.
@@ -33,7 +33,7 @@ from effactor_interpreters.runtime.state.chosen_ids import is_used_id_error
 from effactor_interpreters.storage.errors import StoreFailed
 from effactor_interpreters.storage.outbox import entries as outbox
 from effactor_interpreters.storage.outbox import timers
-from effactor_interpreters.storage.outbox.entries import ChannelProgress, FailedAttempt
+from effactor_interpreters.storage.outbox.entries import FailedAttempt, TrackProgress
 from effactor_interpreters.storage.outbox.needs import Need
 from effactor_interpreters.storage.shareable import Kind, Shareable
 
@@ -44,7 +44,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.outbox.limits import DeliveryLimits
     from effactor_interpreters.runtime.outbox.receivers import Receivers
     from effactor_interpreters.runtime.state.system import System
-    from effactor_interpreters.storage.outbox.entries import HeldChannel, OutboxEntry
+    from effactor_interpreters.storage.outbox.entries import HeldTrack, OutboxEntry
     from effactor_interpreters.storage.store import Store
     from effactor_interpreters.storage.transactions import Transaction
 
@@ -53,7 +53,7 @@ MAX_CRASHES: Final = 20
 
 _PAGE_SIZE: Final = 100
 _RECORD_AFTER: Final = 1.0  # seconds of sending after which we save our progress
-_TURN: Final = 1.0  # seconds after which a channel makes way for the receivers of other channels
+_TURN: Final = 1.0  # seconds after which a track makes way for the receivers of other tracks
 _FIRST_PAUSE: Final = 1.0  # seconds before the first retry; the delay doubles each time
 _LONGEST_PAUSE: Final = 60.0
 _MOST_FAILURES: Final = 7  # we count no further, because the pause has reached its longest
@@ -62,7 +62,7 @@ _OLD_AFTER: Final = 60.0  # warn if an entry has waited for more seconds than th
 
 
 class RelayForDelivery(Protocol):
-    """The members of `OutboxRelay` that `ChannelDelivery` uses."""
+    """The members of `OutboxRelay` that `TrackDelivery` uses."""
 
     system: System
     store: Store
@@ -81,20 +81,20 @@ class RelayForDelivery(Protocol):
         ...
 
     def queue_for_retry(self, need: Need, failures: int) -> Need:
-        """Return the queue in which a channel waits after so many *failures* in a row."""
+        """Return the queue in which a track waits after so many *failures* in a row."""
         ...
 
     def on_retry_stored(self) -> None:
-        """Make sure that a poll finds a channel that we have released after a failure."""
+        """Make sure that a poll finds a track that we have released after a failure."""
 
-    def on_channel_released(self, need: Need) -> None:
-        """Announce that we have released a channel that still has undelivered entries.
+    def on_track_released(self, need: Need) -> None:
+        """Announce that we have released a track that still has undelivered entries.
 
-        Another process can then claim the channel.
+        Another process can then claim the track.
         """
 
-    def look_for_channels(self) -> None:
-        """Poll for channels, such as timers, that are due or will be soon."""
+    def look_for_tracks(self) -> None:
+        """Poll for tracks, such as timers, that are due or will be soon."""
 
     async def write(self, make: Callable[[], Transaction[A]]) -> A | None:
         """Run a transaction. Retry while the store is unavailable, but only until the shutdown."""
@@ -109,26 +109,26 @@ class RelayForDelivery(Protocol):
         ...
 
 
-class ChannelDelivery:
-    """Delivers a channel's entries while this process holds the channel's lease.
+class TrackDelivery:
+    """Delivers a track's entries while this process holds the track's lease.
 
     Attributes:
-        channel: The channel, with its lease.
-        need: The decoded `needs` of the channel.
+        track: The track, with its lease.
+        need: The decoded `needs` of the track.
         stored_at: When the message that we have sent last was stored, on the database's clock.
     """
 
-    _kind_of_writes = Kind.ADVANCE_CHANNEL
+    _kind_of_writes = Kind.ADVANCE_TRACK
 
-    def __init__(self, channel: HeldChannel, relay: RelayForDelivery) -> None:
-        self.channel: HeldChannel = channel
+    def __init__(self, track: HeldTrack, relay: RelayForDelivery) -> None:
+        self.track: HeldTrack = track
         self._relay = relay
         self._system = relay.system
-        self.need: Need = Need.of(channel.needs)
+        self.need: Need = Need.of(track.needs)
         self.stored_at: float | None = None
-        # If a process has crashed while delivering this channel, save progress after every entry.
+        # If a process has crashed while delivering this track, save progress after every entry.
         # If another crash follows, we then know which entry caused it.
-        self._page_size = 1 if channel.crashes else _PAGE_SIZE
+        self._page_size = 1 if track.crashes else _PAGE_SIZE
         self._failures = self.need.failure_count  # of the first entry, in a row
         # The entry that is being sent. Cleared once we have warned that it is slow.
         self._sending: OutboxEntry | None = None
@@ -137,12 +137,12 @@ class ChannelDelivery:
 
     async def run(self) -> None:
         """Deliver entries until one fails, none is left, we lose the lease, or we must stop."""
-        entries = self.channel.entries or await self._advance(ChannelProgress())
+        entries = self.track.entries or await self._advance(TrackProgress())
         while entries:
             progress = await self._send_some(entries)
             has_failed = progress.failed is not None
             limits = self._relay.limits
-            limits.on_attempt_ended(self.need, self.channel.receiver, has_failed=has_failed)
+            limits.on_attempt_ended(self.need, self.track.receiver, has_failed=has_failed)
             # A retry must not delay a shutdown, and the next process need not wait for it.
             if not self._may_send() or (progress.needs_retry and self._system.closing):
                 await self._release(progress)
@@ -170,9 +170,9 @@ class ChannelDelivery:
             "a handler of the receiver is probably slow or hangs, and `system.dump()` or "
             "`kill -USR1` under `serve()` shows where; or the receiver has stashed the message"
         )
-        channel = self.channel
-        if self._relay.may_report(f"slow {channel.receiver}"):
-            self._system.log.warning(text, channel.sender, _SLOW_AFTER, channel.receiver, entry.id)
+        track = self.track
+        if self._relay.may_report(f"slow {track.receiver}"):
+            self._system.log.warning(text, track.sender, _SLOW_AFTER, track.receiver, entry.id)
 
     def _report_if_old(self, entry: OutboxEntry) -> None:
         """Warn of a backlog. One line stands for a whole class, which may have many receivers."""
@@ -183,8 +183,8 @@ class ChannelDelivery:
                 "`effactor outbox list` shows what waits"
             )
             path = self._relay.store.path
-            channel = self.channel
-            self._system.log.warning(text, path, entry.id, channel.sender, channel.receiver, age)
+            track = self.track
+            self._system.log.warning(text, path, entry.id, track.sender, track.receiver, age)
 
     # ------------------------------------------------------------ sending outbox entries
 
@@ -192,40 +192,40 @@ class ChannelDelivery:
         return self._relay.may_send(self.need)
 
     def _must_make_way(self) -> bool:
-        """Return whether other channels may be waiting for the room that this one takes."""
+        """Return whether other tracks may be waiting for the room that this one takes."""
         limits = self._relay.limits
         if self._system.closing:
             return False
         if is_failing(self.need):
-            return True  # its further entries belong with those of the healthy channels
-        # We could not claim this channel again while its group is full, so a quick one finishes.
+            return True  # its further entries belong with those of the healthy tracks
+        # We could not claim this track again while its group is full, so a quick one finishes.
         has_had_turn = self._system.clock() >= self._began_at + _TURN
         if limits.is_group_full(self.need) and has_had_turn:
             return True
-        return limits.is_receiver_full(self.need, self.channel.receiver)
+        return limits.is_receiver_full(self.need, self.track.receiver)
 
-    async def _make_way(self, progress: ChannelProgress) -> None:
+    async def _make_way(self, progress: TrackProgress) -> None:
         """Save *progress*, and leave the remaining entries for a later claim."""
         needs = self.need.with_failures(0).text if self.need.failures else None
-        release = partial(outbox.release, self.channel, progress, self._relay.now(), needs)
+        release = partial(outbox.release, self.track, progress, self._relay.now(), needs)
         if await self._write(release):
-            self._relay.look_for_channels()
+            self._relay.look_for_tracks()
 
-    async def _retry_later(self, progress: ChannelProgress) -> None:
-        """Save *progress*, and release the channel until its next attempt is due."""
+    async def _retry_later(self, progress: TrackProgress) -> None:
+        """Save *progress*, and release the track until its next attempt is due."""
         failures = min(self._failures + 1, _MOST_FAILURES)
         due = self._relay.now() + min(_FIRST_PAUSE * 2 ** (failures - 1), _LONGEST_PAUSE)
         needs = self._relay.queue_for_retry(self.need, failures).text
-        await self._write(partial(outbox.release, self.channel, progress, due, needs))
+        await self._write(partial(outbox.release, self.track, progress, due, needs))
 
-    async def _send_some(self, entries: Sequence[OutboxEntry]) -> ChannelProgress:
+    async def _send_some(self, entries: Sequence[OutboxEntry]) -> TrackProgress:
         """Send entries in order, until one fails or it is time to save our progress."""
         if entries[0].damage:
             reason = outbox.describe_damage(entries[0].damage)
-            return ChannelProgress((), self._set_aside(entries[0], 0, reason))
-        if self.channel.crashes >= MAX_CRASHES:
-            reason = f"{self.channel.crashes} processes have died while they delivered it"
-            return ChannelProgress((), self._set_aside(entries[0], entries[0].attempts, reason))
+            return TrackProgress((), self._set_aside(entries[0], 0, reason))
+        if self.track.crashes >= MAX_CRASHES:
+            reason = f"{self.track.crashes} processes have died while they delivered it"
+            return TrackProgress((), self._set_aside(entries[0], entries[0].attempts, reason))
         delivered: list[OutboxEntry] = []
         deadline = self._system.clock() + _RECORD_AFTER
         for entry in entries:
@@ -237,19 +237,19 @@ class ChannelDelivery:
                 await self._send(entry)
             except DamagedEntry as error:
                 failed = self._set_aside(entry, entry.attempts, str(error))
-                return ChannelProgress(delivered, failed)
+                return TrackProgress(delivered, failed)
             except RefusedEntry as error:
                 failed = self._set_aside(entry, entry.attempts + 1, str(error))
-                return ChannelProgress(delivered, failed)
+                return TrackProgress(delivered, failed)
             except Exception as error:
-                return ChannelProgress(delivered, self._failed(entry, error))
+                return TrackProgress(delivered, self._failed(entry, error))
             finally:
                 self._sending = None
             self._failures = 0
             delivered.append(entry)
             if self._system.clock() >= deadline:
                 break
-        return ChannelProgress(delivered)
+        return TrackProgress(delivered)
 
     async def _send(self, entry: OutboxEntry) -> None:
         self.stored_at = entry.at
@@ -272,7 +272,7 @@ class ChannelDelivery:
         return FailedAttempt(entry, attempts, reason, is_last=False)
 
     def _describe_failure(self, entry: OutboxEntry) -> str:
-        return f"{self.channel.sender} has not delivered {entry.id} to {self.channel.receiver}"
+        return f"{self.track.sender} has not delivered {entry.id} to {self.track.receiver}"
 
     def _is_due_to_entry(self, error: Exception) -> bool:
         """Return whether the entry itself caused *error*, rather than an outage or a shutdown."""
@@ -300,28 +300,28 @@ class ChannelDelivery:
 
     # ------------------------------------------------------------ storing the delivery progress
 
-    async def _advance(self, progress: ChannelProgress) -> list[OutboxEntry]:
+    async def _advance(self, progress: TrackProgress) -> list[OutboxEntry]:
         """Save *progress*, and return the next entries."""
-        advance = partial(outbox.advance, self.channel, progress, self._page_size)
+        advance = partial(outbox.advance, self.track, progress, self._page_size)
         if not progress.is_empty:
-            self.channel = self.channel._replace(crashes=0, entries=())
+            self.track = self.track._replace(crashes=0, entries=())
         return await self._write(advance) or []
 
     async def _write(self, make: Callable[[], Transaction[A]]) -> A | None:
-        """Run a transaction that touches only the rows of this channel."""
-        key = (self.channel.sender, self.channel.receiver)
+        """Run a transaction that touches only the rows of this track."""
+        key = (self.track.sender, self.track.receiver)
         return await self._relay.write(Shareable(self._kind_of_writes, key, make))
 
-    async def _release(self, progress: ChannelProgress) -> None:
-        release = partial(outbox.release, self.channel, progress, self._relay.now())
+    async def _release(self, progress: TrackProgress) -> None:
+        release = partial(outbox.release, self.track, progress, self._relay.now())
         with suppress(StoreFailed):  # if the release fails, the lease simply expires
             if not await self._relay.store.database.write(release, is_repeatable=True):
                 return
-        self._relay.on_channel_released(self.need)
+        self._relay.on_track_released(self.need)
 
 
 @final
-class UnclaimedDelivery(ChannelDelivery):
+class UnclaimedDelivery(TrackDelivery):
     """Makes dead letters of the entries for a run that was in the memory of a dead process."""
 
     @override
@@ -330,7 +330,7 @@ class UnclaimedDelivery(ChannelDelivery):
 
 
 @final
-class TimerDelivery(ChannelDelivery):
+class TimerDelivery(TrackDelivery):
     """Makes one attempt to deliver a timer that is due, and stores when it is due next.
 
     Rejected: storing the next tick in the handler's commit. A middleware that skips the handler
@@ -345,39 +345,39 @@ class TimerDelivery(ChannelDelivery):
     @override
     async def run(self) -> None:
         """Deliver the timer's message, unless the timer has changed since we claimed it."""
-        for entry in await self._advance(ChannelProgress()):
+        for entry in await self._advance(TrackProgress()):
             progress = await self._send_some([entry])
             if self._interval is not None:
                 intervals = self._intervals_to_next_tick(entry.at, self._interval)
                 due = entry.at + intervals * self._interval
                 await self._write(
-                    partial(timers.schedule_next_tick, self.channel, entry.id, intervals, due)
+                    partial(timers.schedule_next_tick, self.track, entry.id, intervals, due)
                 )
             elif progress.needs_retry and not self._system.closing:
                 await self._retry_later(progress)
             else:
                 # If this process or its actor has stopped, the timer has not failed, and stays
                 # ahead of later timers and messages. The time of a damaged entry is of no use.
-                progress = ChannelProgress() if progress.needs_retry else progress
+                progress = TrackProgress() if progress.needs_retry else progress
                 due = self._relay.now() if entry.damage else entry.at
-                await self._write(partial(outbox.release, self.channel, progress, due))
-        self._relay.look_for_channels()  # the actor's next timer has had to wait for this one
+                await self._write(partial(outbox.release, self.track, progress, due))
+        self._relay.look_for_tracks()  # the actor's next timer has had to wait for this one
 
     @override
     async def _send(self, entry: OutboxEntry) -> None:
         self._report_if_old(entry)
-        sender = self.channel.sender
+        sender = self.track.sender
         self._interval = await self._relay.receivers.send_timer(self.need, sender, entry)
 
     @override
     def _describe_failure(self, entry: OutboxEntry) -> str:
-        name = self.channel.receiver.removeprefix(outbox.TIMER_PREFIX)
-        return f"{self.channel.sender} has failed to handle its timer {name!r}"
+        name = self.track.receiver.removeprefix(outbox.TIMER_PREFIX)
+        return f"{self.track.sender} has failed to handle its timer {name!r}"
 
     @override
     def _warn_of_wait(self, entry: OutboxEntry) -> None:
         text = "%s has not finished its %s after %d s, and its other timers wait meanwhile"
-        self._system.log.warning(text, self.channel.sender, self.channel.receiver, _SLOW_AFTER)
+        self._system.log.warning(text, self.track.sender, self.track.receiver, _SLOW_AFTER)
 
     def _intervals_to_next_tick(self, due: float, interval: float) -> int:
         """Count the intervals from *due* to the first tick after the handler began.
