@@ -38,7 +38,7 @@ class IdWithSecret(str):  # noqa: SLOT000 - a subclass of `str` can have no slot
     It is pickled as a plain string, so other processes do not get the secret.
 
     Attributes:
-        secret: A secret from that database. See `storage/outbox/message_seeds.py` of the
+        secret: A secret from that database. See `storage/outbox/message_secrets.py` of the
             interpreters.
         is_chosen: Whether the user has chosen the id.
     """

@@ -18,6 +18,7 @@ class TransactionRecord(models.Model):
     # the function rolls back in between, the second write creates a row in which `run`, `seed` and
     # `at` are NULL. We detect that and reject the transaction, so these NULLs are never committed.
     run: Any = models.TextField(null=True)  # noqa: DJ001
+    # The label of the run's secret. The column keeps its stored name.
     seed: Any = models.TextField(null=True)  # noqa: DJ001
     at: Any = models.BigIntegerField(null=True)
     result: Any = models.TextField(null=True)  # noqa: DJ001 - NULL until the function has returned

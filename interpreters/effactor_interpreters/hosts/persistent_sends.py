@@ -91,7 +91,7 @@ class _SendsOfCall:
         self._pass_home(partial(free_publish, topic, message, key=key))
 
     def new_run_id(self, program: str) -> str:
-        # The seed of the message stays at home, so after a restore such a run has another id.
+        # The secret of the message stays at home, so after a restore such a run has another id.
         return self.sender.system.world.identity()
 
     def start(self, run: str, call: AnyProgram) -> None:

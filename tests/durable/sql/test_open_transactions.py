@@ -356,7 +356,7 @@ async def test_a_start_of_a_failed_run_is_logged(
     assert "'failed' has failed before" in line
 
 
-async def test_each_requested_round_has_its_own_seed_and_keeps_its_key(service: Service) -> None:
+async def test_each_requested_round_has_its_own_secret_and_keeps_its_key(service: Service) -> None:
     async with service.transaction() as connection:
         for run in "aab":
             await service.web.signal(run, "go", key="k", start=echo(), connection=connection)
@@ -722,10 +722,10 @@ async def test_the_signal_of_a_round_that_has_ended_goes_to_the_next_round(
         async with service.worker():
             await service.until_waiting("r", "signal")
             await end(service, verb)
-    seed, _ = await service.sql("SELECT seed FROM effactor_requests ORDER BY n")
+    secret, _ = await service.sql("SELECT seed FROM effactor_requests ORDER BY n")
     status = await web.status("r")
     [body] = await service.sql("SELECT body FROM effactor_events WHERE n = 0")
-    assert (seed in body) == (status.state == "running")
+    assert (secret in body) == (status.state == "running")
     assert status.state == ("running" if has_start or verb == "succeed" else "cancelled")
     assert status.waiting_signals == 2
     has_no_round = status.state == "cancelled"

@@ -36,7 +36,7 @@ from effactor.durable import Durable
 from effactor.interpreters import simulate
 from effactor.programs import Again, free_cron, free_start, step_key
 from effactor_interpreters.storage.outbox import entries as outbox
-from effactor_interpreters.storage.outbox.message_seeds import DerivedIds
+from effactor_interpreters.storage.outbox.message_secrets import DerivedIds
 from effactor_interpreters.storage.transactions import execute
 
 if TYPE_CHECKING:
@@ -591,7 +591,7 @@ def test_without_a_restore_no_id_is_used_twice() -> None:
     assert len(KEYS) == 20
 
 
-async def stored_seeds(durable: Durable) -> list[str]:
+async def stored_secrets(durable: Durable) -> list[str]:
     read = partial(execute, "SELECT body FROM effactor_outbox")
     return re.findall(r"seed-(\w+)", str(await engine_of(durable).database.read(read)))
 
@@ -603,9 +603,9 @@ async def test_the_uuids_of_a_run_that_a_timer_starts_follow_from_no_id() -> Non
     async with lost_afterwards(), shop():
         await asyncio.sleep(2 * HOUR)
     async with outsider() as durable:
-        [seed] = await stored_seeds(durable)
+        [secret] = await stored_secrets(durable)
         change = partial(execute, "UPDATE effactor_outbox SET body = replace(body, $1, $2)")
-        await engine_of(durable).database.write(partial(change, seed, "0" * 32))
+        await engine_of(durable).database.write(partial(change, secret, "0" * 32))
     async with shop():
         await asyncio.sleep(60)
     assert {len(set(keys)) for keys in KEYS.values()} == {2}
@@ -620,22 +620,22 @@ async def test_the_list_of_the_outbox_shows_no_secret() -> None:
         database = engine_of(durable).database
         bodies = await database.read(partial(execute, "SELECT body FROM effactor_outbox"))
         listed = await database.read(partial(outbox.list_entries, 100, 0))
-    seeds = re.findall(r"seed-(\w{32})", str(bodies))
+    of_messages = re.findall(r"seed-(\w{32})", str(bodies))
     of_runs = re.findall(r'"\w{8}-(\w{32})', str(bodies))
-    assert seeds
+    assert of_messages
     assert len(of_runs) == 3
-    assert [secret for secret in seeds + of_runs if secret in str(listed)] == []
+    assert [secret for secret in of_messages + of_runs if secret in str(listed)] == []
     assert "b: run 1" in str(listed)
 
 
 @simulated
-async def test_a_timer_that_cannot_be_decoded_does_not_show_its_seed(
+async def test_a_timer_that_cannot_be_decoded_does_not_show_its_secret(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
     caplog.set_level(logging.DEBUG, "effactor")
     async with shop() as durable:
         await ADA.ask("later a")
-        [seed] = await stored_seeds(durable)
+        [secret] = await stored_secrets(durable)
         damage = """UPDATE effactor_outbox SET body = replace(body, '"a"', '{"$lives:Gone":{}}')"""
         database = engine_of(durable).database
         await database.write(partial(execute, damage))
@@ -644,4 +644,4 @@ async def test_a_timer_that_cannot_be_decoded_does_not_show_its_seed(
         [letter] = durable._system.dead_letters
     assert "Gone" in error
     assert "Gone" in letter.message
-    assert seed[-12:] not in f"{error} {letter.message} {caplog.text}"
+    assert secret[-12:] not in f"{error} {letter.message} {caplog.text}"

@@ -12,7 +12,11 @@ from effactor_interpreters.durable.machine.state_machine import Ending
 from effactor_interpreters.durable.pruning import Cutoff
 from effactor_interpreters.durable.records.events import JournalEvent
 from effactor_interpreters.durable.records.programs import ProgramCall
-from effactor_interpreters.durable.records.signal_seeds import SignalSeed, seed_in, with_seed
+from effactor_interpreters.durable.records.signal_secrets import (
+    SignalSecret,
+    secret_in,
+    with_secret,
+)
 from effactor_interpreters.durable.sql import (
     commands,
     inbox,
@@ -24,7 +28,7 @@ from effactor_interpreters.durable.sql import (
     signal_keys,
 )
 from effactor_interpreters.durable.sql.inbox import DeliveryOutcome, NewItem
-from effactor_interpreters.durable.sql.round_seeds import PreviousRound
+from effactor_interpreters.durable.sql.round_secrets import PreviousRound
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -33,7 +37,7 @@ OLD = ProgramCall("old", "old()", "old digest", '["",[""]]')
 NEW = ProgramCall("new", "new()", "new digest", '["",[]]')
 FAILED = Ending("failed", "offline", "null")
 CANCELLED = Ending("cancelled", "", "null")
-LINK = with_seed("", SignalSeed("seed of a"))
+LINK = with_secret("", SignalSecret("seed of a"))
 UNREAD = JournalEvent(1, 4.0, "signal", "wanted", body="a", detail=LINK)
 ROW_OF_NEW = {"program": "new", "call": "new()", "digest": "new digest", "next_round": "if_read"}
 
@@ -51,7 +55,7 @@ def tables() -> Iterator[DirectTables]:
 def send(
     tables: DirectTables, value: str, start: ProgramCall = NEW, now: float = 2.0, run: str = "r"
 ) -> DeliveryOutcome:
-    item = NewItem(run, "signal", "wanted", value, seed=f"seed {value}")
+    item = NewItem(run, "signal", "wanted", value, secret=f"seed {value}")
     return tables.write(rounds.deliver(item, value, start, now))
 
 
@@ -73,8 +77,8 @@ def waiting(tables: DirectTables) -> list[str]:
     return [item.body for item in tables.write(inbox.read_items("r"))]
 
 
-def seeds(tables: DirectTables) -> list[SignalSeed | None]:
-    return [seed_in(item.link) for item in tables.write(inbox.read_items("r"))]
+def secrets(tables: DirectTables) -> list[SignalSecret | None]:
+    return [secret_in(item.link) for item in tables.write(inbox.read_items("r"))]
 
 
 def cancel(tables: DirectTables) -> None:
@@ -86,7 +90,7 @@ def test_a_signal_to_an_unfinished_round_only_stores_its_start(tables: DirectTab
     assert send(tables, "a", OLD) == DeliveryOutcome(is_stored=True)
     assert tables.write(rounds.pending()) == [PendingRound("r", NEW, [])]
     assert tables.value("events", "body") == '["seed a",[""],7]'
-    assert seeds(tables) == [SignalSeed("seed a", 1), SignalSeed("seed b", 0)]
+    assert secrets(tables) == [SignalSecret("seed a", 1), SignalSecret("seed b", 0)]
     assert tables.value("runs", "started") == 1
     assert [item.at for item in tables.write(inbox.read_items("r"))] == [1, 2]
     assert tables.column("signal_keys", "at") == [1, 2]
@@ -124,11 +128,11 @@ def test_a_later_round_begins_with_its_signal(tables: DirectTables) -> None:
     assert tables.value("events", "at") == 6
     assert tables.value("events", "body") == '["seed of a",[],7]'
     assert waiting(tables) == ["a", "b"]
-    assert seeds(tables) == [SignalSeed("seed of a", 1), SignalSeed("seed b", 0)]
+    assert secrets(tables) == [SignalSecret("seed of a", 1), SignalSecret("seed b", 0)]
 
 
 @pytest.mark.parametrize("is_cancelled", [False, True])
-def test_a_signal_that_comes_after_the_end_of_its_round_is_stored_with_its_seed(
+def test_a_signal_that_comes_after_the_end_of_its_round_is_stored_with_its_secret(
     tables: DirectTables, is_cancelled: bool
 ) -> None:
     if is_cancelled:
@@ -136,15 +140,15 @@ def test_a_signal_that_comes_after_the_end_of_its_round_is_stored_with_its_seed(
     assert end(tables) == []
     ended = tables.write(rounds.lock("r"))
     assert ended is not None
-    item = NewItem("r", "signal", "wanted", "b", seed="seed b")
+    item = NewItem("r", "signal", "wanted", "b", secret="seed b")
     tables.write(rounds.deliver_after_end(item, "b", ended, 6.0))
-    assert seeds(tables) == [SignalSeed("seed b", 0 if is_cancelled else 1)]
+    assert secrets(tables) == [SignalSecret("seed b", 0 if is_cancelled else 1)]
     assert [each.at for each in tables.write(inbox.read_items("r"))] == [6]
     assert tables.write(signal_keys.is_repetition("r", "wanted", "b"))
 
 
 @pytest.mark.parametrize("is_at_once", [False, True])
-def test_a_round_whose_first_signal_has_lost_its_seed_gets_a_new_one(
+def test_a_round_whose_first_signal_has_lost_its_secret_gets_a_new_one(
     tables: DirectTables, is_at_once: bool
 ) -> None:
     end(tables, [UNREAD._replace(detail="")], has_read=is_at_once)

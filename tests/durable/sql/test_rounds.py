@@ -42,7 +42,7 @@ from effactor_interpreters.durable.sql import (
     statuses,
 )
 from effactor_interpreters.durable.sql.inbox import NewItem
-from effactor_interpreters.durable.sql.round_seeds import PreviousRound
+from effactor_interpreters.durable.sql.round_secrets import PreviousRound
 from effactor_interpreters.storage.transactions import execute
 
 if TYPE_CHECKING:
@@ -675,11 +675,11 @@ async def test_a_wrong_start_stores_nothing(where: str, start: Any, error: str) 
 
 CALL = ProgramCall("sync", "sync()", "digest", '["",[],{},{}]')
 READ_ONE = PreviousRound(last_read=JournalEvent(1, 1.0, "signal", "wanted"))
-ENDED = rounds.RoundEnd(Ending("succeeded", "", "null"), 1, READ_ONE, spare_seed="spare")
+ENDED = rounds.RoundEnd(Ending("succeeded", "", "null"), 1, READ_ONE, spare_secret="spare")
 
 
 def delivery(key: str) -> Any:
-    return rounds.deliver(NewItem("r", "signal", "wanted", "null", seed=key), key, CALL, 1.0)
+    return rounds.deliver(NewItem("r", "signal", "wanted", "null", secret=key), key, CALL, 1.0)
 
 
 @pytest.mark.parametrize("is_end_first", [True, False])

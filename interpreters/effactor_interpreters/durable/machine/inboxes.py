@@ -47,17 +47,17 @@ class JournalInboxes:
         self._has_messages = False
 
     def open(self, operation: OpenInbox[Any], draw: str) -> RunInbox[Any]:
-        address = InboxAddress(self._program, self._run, new_token(self._requests.seed, draw))
+        address = InboxAddress(self._program, self._run, new_token(self._requests.secret, draw))
         return inbox_at(address, operation.message_type)
 
     def check_reader(self, name: str) -> None:
         """Raise unless this journal has opened the inbox whose signal is *name*."""
-        if not belongs_to(name, self._requests.seed):
+        if not belongs_to(name, self._requests.secret):
             raise RuntimeError(NOT_OWN_INBOX)
 
     def admits(self, message: StoredMessage) -> bool:
         """Return whether a new *message* must become an event. A late one is a dead letter."""
-        if belongs_to(message.name, self._requests.seed):
+        if belongs_to(message.name, self._requests.secret):
             return message.link not in self._links
         self._report([message])
         return False

@@ -84,12 +84,12 @@ class HeldTickets:
 
 def _places_of(ticket: str) -> list[_Place]:
     """List the places of the groups and forks around a ticket's step, and last the step's own."""
-    run_and_seed, _, position = ticket.rpartition("/")
+    run_and_label, _, position = ticket.rpartition("/")
     # The parts of a position alternate between a number within a branch and the index of a branch.
     # The first part of a very deep position is a hash, which hides the outer places.
     parts = position.removesuffix(PERMIT_SUFFIX).split(".")
     return [
-        _Place(".".join([run_and_seed, *parts[:depth]]), int(parts[depth]))
+        _Place(".".join([run_and_label, *parts[:depth]]), int(parts[depth]))
         for depth in range(0, len(parts), 2)
         if parts[depth].isdecimal()
     ]

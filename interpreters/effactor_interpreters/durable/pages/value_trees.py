@@ -78,7 +78,7 @@ def argument_trees(start_body: str) -> list[tuple[str, ValueTree]]:
     Positional arguments have an empty name.
     """
     with suppress(Exception):  # the page must work even if the journal is damaged
-        _seed, positional, keywords, *_ = json.loads(start_body)
+        _secret, positional, keywords, *_ = json.loads(start_body)
         arguments = [("", data) for data in positional] + list(keywords.items())
         listed = arguments[:_MAX_PARTS]
         return [

@@ -23,7 +23,7 @@ from typing import TYPE_CHECKING, Final, TypeAlias, final
 
 from effactor_interpreters.durable.records.events import comes_before, to_json
 from effactor_interpreters.durable.records.signal_marks import KEY_HEADER, START_HEADER
-from effactor_interpreters.durable.records.signal_seeds import SEED_HEADER, headers_in
+from effactor_interpreters.durable.records.signal_secrets import SECRET_HEADER, headers_in
 from effactor_interpreters.fibers.context.spans import CurrentSpan
 
 if TYPE_CHECKING:
@@ -43,7 +43,7 @@ _MAX_SIGNALS: Final = 100  # how many received signals a run remembers for span 
 
 def _link_to(headers: TraceHeaders) -> str:
     """Encode a link to the span that *headers* identify. Return "" if there is no span."""
-    left_out = {_LINKS, SEED_HEADER, KEY_HEADER, START_HEADER, "baggage"}
+    left_out = {_LINKS, SECRET_HEADER, KEY_HEADER, START_HEADER, "baggage"}
     link = {name: value for name, value in headers.items() if name not in left_out}
     return to_json(link) if link else ""
 

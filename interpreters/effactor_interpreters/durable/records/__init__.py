@@ -2,9 +2,10 @@
 
 * `events`: the records of a journal, and their JSON
 * `formats`: which releases of effactor can read a run; `RunTooNew`
-* `seeds`: the public label and the secret of a run, and how a child or the next round gets its own
+* `run_secrets`: the secret of a run and its public label, and how a child or the next round gets
+  its own
 * `signal_marks`, `signal_errors`: a signal's key and `start=`; the errors for their misuse
-* `signal_seeds`: the seed that a signal carries for the round that it may begin
+* `signal_secrets`: the secret that a signal carries for the round that it may begin
 * `inbox_messages`: the address of an inbox; its messages as signals, and their keys
 * `steps`: defines which operations are steps, and compares steps by name and arguments
 * `programs`: which programs may run; how a call is stored, as a name and arguments

@@ -94,8 +94,8 @@ class JournalEvent(NamedTuple):
         body: The encoded call, value or outcome.
         detail: `SUCCEEDED` or `FAILED` for a step or a child's outcome. `RESUMED` for a step or
             timeout that an operator has resumed. The `TimeoutRank` for a timeout. Tracing headers
-            for a start or a user's signal, and the seed of a signal for a round. The traceback for
-            the end of a failed run.
+            for a start or a user's signal, and the secret of a signal for a round. The traceback
+            for the end of a failed run.
         reaction: The encoded `Reaction`.
         is_settled: Whether *reaction* is complete. It is incomplete until a program has got past
             the event, as in a run that is new or stuck. Until then any version of the code may add

@@ -1,8 +1,8 @@
 """The messages for the inboxes of `free_inbox`, as a run stores them.
 
 A message is a signal whose reserved name ends with the token of its inbox. That token begins with a
-mark of the run's seed. So the name alone tells whether the inbox belongs to the present journal, or
-to an earlier `Again`, round or run of this id, and nobody keeps a list of the open inboxes.
+mark of the run's secret. So the name alone tells whether the inbox belongs to the present journal,
+or to an earlier `Again`, round or run of this id, and nobody keeps a list of the open inboxes.
 
 The hash of a message's key is in the signal's link, and so in its event. The run drops a message
 whose hash its journal already has.
@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from effactor.programs._signals import INBOX_SIGNAL
 from effactor_interpreters.durable.records.damage import reaction_in
 from effactor_interpreters.durable.records.events import to_json
-from effactor_interpreters.durable.records.seeds import derived
+from effactor_interpreters.durable.records.run_secrets import derived
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
@@ -68,22 +68,22 @@ def is_for_inbox(name: str) -> bool:
     return name.startswith(INBOX_SIGNAL)
 
 
-def new_token(seed: str, draw: str) -> str:
+def new_token(secret: str, draw: str) -> str:
     """Return the token of the inbox that a run opens as its random draw called *draw*."""
-    return _mark_of(seed) + derived(seed, draw).hex()[:_DRAW_DIGITS]
+    return _mark_of(secret) + derived(secret, draw).hex()[:_DRAW_DIGITS]
 
 
 def is_token(text: str) -> bool:
     return _TOKEN.fullmatch(text) is not None
 
 
-def belongs_to(name: str, seed: str) -> bool:
-    """Return whether the signal *name* is for an inbox of the journal that has this *seed*."""
-    return name.startswith(INBOX_SIGNAL + _mark_of(seed))
+def belongs_to(name: str, secret: str) -> bool:
+    """Return whether the signal *name* is for an inbox of the journal that has this *secret*."""
+    return name.startswith(INBOX_SIGNAL + _mark_of(secret))
 
 
-def _mark_of(seed: str) -> str:
-    return derived(seed, "inboxes").hex()[:_MARK_DIGITS]
+def _mark_of(secret: str) -> str:
+    return derived(secret, "inboxes").hex()[:_MARK_DIGITS]
 
 
 def without_repetitions(

@@ -21,7 +21,7 @@ from effactor.programs._structure import function_name, is_program, require_prog
 from effactor.topics._errors import Undecodable, Unencodable, unencodable_as
 from effactor_interpreters.durable.records import formats
 from effactor_interpreters.durable.records.events import without_text
-from effactor_interpreters.durable.records.seeds import first_seed, without_secret
+from effactor_interpreters.durable.records.run_secrets import first_secret, without_secret
 from effactor_interpreters.storage.django_databases import has_django_app, unless_django_app
 from effactor_interpreters.storage.values.digests import hashed, is_same_digest
 from effactor_interpreters.storage.values.vocabulary import MAX_BYTES
@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 
     from effactor.coordination._handle import CoordinationHandle
     from effactor.programs._program import Program
-    from effactor_interpreters.storage.outbox.message_seeds import IdSource
+    from effactor_interpreters.storage.outbox.message_secrets import IdSource
     from effactor_interpreters.storage.values import Values
 
 
@@ -63,7 +63,7 @@ class ProgramCall(NamedTuple):
         name: The function's name.
         text: The call, formatted for display.
         digest: A hash that is equal for equal calls, whether arguments are positional or keywords.
-        body: An encoded list of the run's seed, the arguments, and the tracing headers. The
+        body: An encoded list of the run's secret, the arguments, and the tracing headers. The
             run's format follows them, from `with_start_format` on. If a cleanup has started the
             run, the list ends with "cleanup". A later release may add items before the format.
     """
@@ -86,13 +86,13 @@ class ProgramCall(NamedTuple):
         """Return whether *digest* is certainly that of another call."""
         return self.is_comparable and not self.has_digest(digest)
 
-    def with_seed(self, seed: str) -> ProgramCall:
-        """Return a copy with *seed* filled in. The call must have been encoded with an empty seed.
+    def with_secret(self, secret: str) -> ProgramCall:
+        """Return a copy with *secret* filled in. The call must have been encoded with an empty secret.
 
         The arguments are not decoded, because this process may lack their classes.
         """
-        # `body` holds the seed before the arguments, so the first `""` in it is the empty seed.
-        return self._replace(body=self.body.replace('""', f'"{seed}"', 1))
+        # `body` holds the secret before the arguments, so the first `""` in it is the empty secret.
+        return self._replace(body=self.body.replace('""', f'"{secret}"', 1))
 
     def with_start_format(self) -> ProgramCall:
         """Return the call as the journal of a new run stores it."""
@@ -109,7 +109,7 @@ def _digest_of_body(body: str) -> str:
 class DecodedCall(NamedTuple):
     """The decoded contents of `ProgramCall.body`."""
 
-    seed: str
+    secret: str
     program: Program[Any, Any, Any]
     trace: dict[str, str]
     is_cleanup: bool
@@ -177,14 +177,14 @@ class Programs:
     def first_call(
         self, where: str, program: object, ids: IdSource, trace: dict[str, str] | None
     ) -> ProgramCall:
-        """Check and encode the call of a run that no workflow starts, with a new seed."""
-        return self.call_of(where, program, first_seed(ids), trace)
+        """Check and encode the call of a run that no workflow starts, with a new secret."""
+        return self.call_of(where, program, first_secret(ids), trace)
 
     def call_of(
         self,
         where: str,
         program: Any,
-        seed: str,
+        secret: str,
         trace: dict[str, str] | None = None,
         *,
         is_cleanup: bool = False,
@@ -200,7 +200,7 @@ class Programs:
             arguments = signature.bind(*program.args, **program.kwargs).arguments
         except TypeError as error:
             raise TypeError(f"{where}: {outline}: {error}") from None
-        parts = [seed, list(program.args), program.kwargs, trace or {}]
+        parts = [secret, list(program.args), program.kwargs, trace or {}]
         if is_cleanup:
             parts.append(_CLEANUP)
         # The tracing headers do not count, because a child's call is checked before they are known.
@@ -272,13 +272,13 @@ class Programs:
             parts = parts[:4]
         if not is_list or [class_of(part) for part in parts] != [str, list, dict, dict]:
             raise ValueError("it was not started by Durable.start; terminate it")
-        seed, args, kwargs, trace = parts
+        secret, args, kwargs, trace = parts
         try:
             definition.signature.bind(*args, **kwargs)
         except TypeError as error:
             way_out = "keep its parameters, and give a new one a default"
             raise ValueError(f"its arguments do not fit {name}: {error}; {way_out}") from None
-        return DecodedCall(seed, Block(definition.body, tuple(args), kwargs), trace, is_cleanup)
+        return DecodedCall(secret, Block(definition.body, tuple(args), kwargs), trace, is_cleanup)
 
     def functions(self) -> list[Callable[..., Any]]:
         """Return the generator functions of the programs."""

@@ -1,7 +1,7 @@
 """What a signal remembers of the call that has sent it: its key, and a `start=` that must wait.
 
-Like its seed, each mark is one more entry in the signal's link, so it moves with the signal between
-the inbox and the journal. A signal that a process of format 6 has stored has no marks.
+Like its secret, each mark is one more entry in the signal's link, so it moves with the signal
+between the inbox and the journal. A signal that a process of format 6 has stored has no marks.
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ import re
 from typing import Final, NamedTuple
 
 from effactor_interpreters.durable.records.events import JournalEvent, Reaction, to_json
-from effactor_interpreters.durable.records.signal_seeds import headers_in
+from effactor_interpreters.durable.records.signal_secrets import headers_in
 
 KEY_HEADER: Final = "effactor-key"
 START_HEADER: Final = "effactor-start"

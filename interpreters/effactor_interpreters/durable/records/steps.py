@@ -37,7 +37,7 @@ class DurableStep(NamedTuple):
 
     Attributes:
         position: The step's place in the program; see `positions`.
-        key: The idempotency key: the run id, the seed's label and the first attempt's position.
+        key: The idempotency key: the run id, the secret's label and the first attempt's position.
         operation: What to perform.
         text: A description for reports, with the arguments.
         trace: The tracing headers; empty without tracing.
@@ -45,7 +45,7 @@ class DurableStep(NamedTuple):
         rejected_results: How often the program has retried this call after it had succeeded, for
             example to poll. Each such retry runs the call's checkpoints and transactions again, so
             that it can get a new answer.
-        seed: The seed of the run, from which a child gets its own. It is secret, so it is empty in
+        secret: The secret of the run, from which a child gets its own. It is empty in
             a Temporal activity, which starts no children.
         encoded: On Temporal, *operation* as it is sent to a worker. It is empty after a replay.
         format: The format of the run, whose rules hold for the step.
@@ -58,7 +58,7 @@ class DurableStep(NamedTuple):
     trace: dict[str, str]
     attempt: int = 1
     rejected_results: int = 0
-    seed: str = ""
+    secret: str = ""
     encoded: str = ""
     format: int = START_FORMAT
 
@@ -89,16 +89,16 @@ def is_call(operation: Any) -> bool:
 
 
 class StepOrigin(NamedTuple):
-    """The run id and the seed's label that a step's idempotency key contains."""
+    """The run id and the secret's label that a step's idempotency key contains."""
 
     run: str
-    seed: str
+    label: str
 
 
 def origin_of(key: str) -> StepOrigin:
     """Parse a step's idempotency key."""
-    run, seed, _position = key.rsplit("/", 2)
-    return StepOrigin(run, seed)
+    run, label, _position = key.rsplit("/", 2)
+    return StepOrigin(run, label)
 
 
 class JournalName(NamedTuple):

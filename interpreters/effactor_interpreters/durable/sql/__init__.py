@@ -20,7 +20,8 @@ These modules define SQL transactions, and do no I/O:
 * `repeating_runs`: the runs for which `prune` keeps the replies of actors
 * `commands`: any process creates, repairs, terminates and prunes runs; a start with a used id
 * `rounds`: a signal with `start=` begins a run under a used id; when the next round begins
-* `round_seeds`: a round gets the seed of its first signal, and so keeps its keys after a restore
+* `round_secrets`: a round gets the secret of its first signal, and so keeps its keys after a
+  restore
 * `waiting_signals`: logs and counts the signals that an ended round has left
 * `request_table`: a start or a signal with `connection=` only leaves a request; what still waits
 * `admission`: performs the committed requests, or sets them aside

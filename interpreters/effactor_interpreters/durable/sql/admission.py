@@ -105,7 +105,7 @@ class _Signal(NamedTuple):
     body: str
     link: str
     key: str | None
-    seed: str
+    secret: str
     start: ProgramCall | None
 
 
@@ -178,14 +178,14 @@ def _admit(rows: Sequence[Row]) -> Transaction[Admitted]:
 
 
 def _decode(columns: Row) -> _Start | _Signal:
-    run, at, kind, name, body, link, key, seed, *columns_of_call = columns
+    run, at, kind, name, body, link, key, secret, *columns_of_call = columns
     call = ProgramCall(*columns_of_call)
     request: _Start | _Signal
     if kind == "start":
         request = _Start(run, at, call)
     elif kind == "signal":
         start = call if any(call) else None
-        request = _Signal(run, at, name, body, link, _decode_key(key), seed, start)
+        request = _Signal(run, at, name, body, link, _decode_key(key), secret, start)
     else:
         raise _Refused("its row is damaged: kind")
     if damaged := damaged_fields(request):
@@ -229,7 +229,7 @@ def _start(request: _Start) -> Transaction[None]:
 
 def _signal(request: _Signal, after_end: dict[str, None]) -> Transaction[None]:
     """Deliver a signal. Add its id to *after_end* if it has no `start=`, and its round is over."""
-    item = NewItem(request.run, "signal", request.name, request.body, request.link, request.seed)
+    item = NewItem(request.run, "signal", request.name, request.body, request.link, request.secret)
     run = yield from rounds.lock(request.run)
     try:
         is_repetition = yield from signal_keys.is_repetition(request.run, request.name, request.key)

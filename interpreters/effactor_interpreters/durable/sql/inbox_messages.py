@@ -27,8 +27,8 @@ from effactor_interpreters.storage.transactions import execute
 if TYPE_CHECKING:
     from effactor_interpreters.storage.transactions import Transaction
 
-# An encoded call is a list that begins with the seed.
-_SEED_OF_CALL: Final = re.compile(r'\["([^"]+)"')
+# An encoded call is a list that begins with the secret.
+_SECRET_OF_CALL: Final = re.compile(r'\["([^"]+)"')
 _READ_CALL: Final = f"""
     SELECT CASE WHEN {IS_READABLE} THEN (
         SELECT substr(body, 1, 100) FROM effactor_events WHERE run = $1 AND n = 0
@@ -59,8 +59,8 @@ def deliver(run: str, message: StoredMessage, now: float) -> Transaction[Deliver
     if not rows:
         return DeliveryOutcome(is_stored=False)
     # If the call is damaged or of a later release, we leave the decision to the run.
-    seed = _SEED_OF_CALL.match(str(rows[0][0]))
-    if seed is not None and not belongs_to(message.name, seed[1]):
+    secret = _SECRET_OF_CALL.match(str(rows[0][0]))
+    if secret is not None and not belongs_to(message.name, secret[1]):
         return DeliveryOutcome(is_stored=False)
     number = yield from inbox.send(NewItem(run, "signal", *message), now)
     return DeliveryOutcome(is_stored=number is not None, number=number)

@@ -230,4 +230,4 @@ def _columns_of(call: ProgramCall) -> tuple[str, ...]:
 def _columns_of_signal(item: NewItem, key: str | None, now: float) -> tuple[object, ...]:
     # A key may contain NUL, which Postgres rejects. JSON escapes it, and admission can undo that.
     stored_key = None if key is None else json.dumps(key)
-    return item.run, now, item.key, item.body, item.link, stored_key, item.seed
+    return item.run, now, item.key, item.body, item.link, stored_key, item.secret

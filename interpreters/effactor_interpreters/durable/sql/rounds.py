@@ -21,8 +21,8 @@ Invariants:
 * Senders and the owner decide under the lock of the run's row, so one round runs at a time.
 * Each signal is read once, or is still waiting. Signals of one name keep their order.
 * Neither a cancellation nor a message for an inbox of `free_inbox` reaches a later round.
-* Each round has its own seed, and so its own step keys. It comes from the first signal that waits:
-  see `round_seeds`.
+* Each round has its own secret, and so its own step keys. It comes from the first signal that
+  waits: see `round_secrets`.
 * `prune` keeps a waiting signal, its id and its key.
 """
 
@@ -38,7 +38,7 @@ from effactor_interpreters.durable.records.programs import ProgramCall, outline_
 from effactor_interpreters.durable.records.signal_marks import with_start
 from effactor_interpreters.durable.sql import commands, inbox, journal, signal_keys, waiting_calls
 from effactor_interpreters.durable.sql.inbox import DeliveryOutcome
-from effactor_interpreters.durable.sql.round_seeds import PreviousRound, first_item, take_seed
+from effactor_interpreters.durable.sql.round_secrets import PreviousRound, first_item, take_secret
 from effactor_interpreters.durable.sql.run_formats import (
     IS_READABLE,
 )
@@ -134,7 +134,7 @@ def deliver(
 ) -> Transaction[DeliveryOutcome]:
     """Store a signal. If no round is active under the id, start one with *start*."""
     run = item.run
-    found = yield from _lock_or_create(run, start.with_seed(item.seed), now)
+    found = yield from _lock_or_create(run, start.with_secret(item.secret), now)
     if found is not None and found.next_round is None:
         raise no_rounds_error(run, found.call)
     number = 1 if found is None else found.inbox_count + 1
@@ -156,9 +156,9 @@ def deliver(
         yield from execute(_BEGIN_FIRST_ROUND, run)
     else:
         yield from inbox.insert(run, [item.numbered(number, now, has_rounds=True)])
-        next_round = yield from take_seed(run, PreviousRound(), item.seed)
+        next_round = yield from take_secret(run, PreviousRound(), item.secret)
         assert next_round is not None
-        call = start.with_seed(next_round.seed)
+        call = start.with_secret(next_round.secret)
         columns = (call.name, text, call.digest, now, number, formats.START_FORMAT)
         yield from execute(_BEGIN_AFTER_PAUSE, run, *columns)
         yield from journal.delete([run])
@@ -202,13 +202,13 @@ class RoundEnd(NamedTuple):
     Attributes:
         number: The next free event number.
         signals: What the program has done with its signals.
-        spare_seed: A new seed for the next round, in case that of its first signal is damaged.
+        spare_secret: A new secret for the next round, in case that of its first signal is damaged.
     """
 
     ending: Ending
     number: int
     signals: PreviousRound
-    spare_seed: str
+    spare_secret: str
 
 
 class AfterRound(NamedTuple):
@@ -239,9 +239,9 @@ def end(update: journal.RunUpdate, ended: RoundEnd, now: float) -> Transaction[A
     accepted = {"yes"} if ended.signals.last_read is None else {"yes", "if_read"}
     is_wanted = found is not None and found.next_round in accepted
     if is_wanted and start is not None:
-        next_round = yield from take_seed(run, ended.signals, ended.spare_seed)
+        next_round = yield from take_secret(run, ended.signals, ended.spare_secret)
         if next_round is not None:
-            call = start.with_seed(next_round.seed)
+            call = start.with_secret(next_round.secret)
             events = yield from journal.continue_as_new(update, call, next_round.unread, now)
             yield from execute(_BEGIN_AT_ONCE, run, call.name, call.text, call.digest, now)
             return AfterRound(events, next_round.changed_item, late)

@@ -67,7 +67,7 @@ _MAX_INTERVAL: Final = 30.0
 
 
 def run_of(key: str) -> str:
-    """Extract the run id from a step key, which has the form "run/seed/position"."""
+    """Extract the run id from a step key, which has the form "run/label/position"."""
     return key.rsplit("/", 2)[0]
 
 

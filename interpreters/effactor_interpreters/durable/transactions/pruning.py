@@ -1,7 +1,7 @@
 """`prune_records`: delete the transaction records that no step will look for again.
 
 Invariant: we read the records first, and their runs afterwards. So if a run is unknown, has ended
-or has another seed, it is done with these records. It cannot be a run that has yet to start.
+or has another secret, it is done with these records. It cannot be a run that has yet to start.
 """
 
 from __future__ import annotations
@@ -47,16 +47,16 @@ async def prune_records(engine: Engine, commit: RecordDatabase, seconds: float) 
 async def unused_keys(engine: Engine, records: list[RecordKey]) -> list[str]:
     """Return the keys of those *records* whose runs will never repeat their steps."""
     runs = dict.fromkeys(record.run for record in records)
-    seeds = {run: await _seed_of(engine, run) for run in runs}
-    return [record.key for record in records if _is_unused(record.seed, seeds[record.run])]
+    secrets = {run: await _secret_of(engine, run) for run in runs}
+    return [record.key for record in records if _is_unused(record.seed, secrets[record.run])]
 
 
-def _is_unused(seed: str, seed_of_run: str | None) -> bool:
-    return seed_of_run is not None and not seed_of_run.startswith(seed)
+def _is_unused(label: str, secret_of_run: str | None) -> bool:
+    return secret_of_run is not None and not secret_of_run.startswith(label)
 
 
-async def _seed_of(engine: Engine, run: str) -> str | None:
-    """Return the run's current seed.
+async def _secret_of(engine: Engine, run: str) -> str | None:
+    """Return the run's current secret.
 
     Return "" if the run has ended or does not exist, and None if only a later release can read it.
     """
@@ -69,5 +69,5 @@ async def _seed_of(engine: Engine, run: str) -> str | None:
         return ""
     if snapshot is None:
         return ""
-    seed, *_arguments = from_json(snapshot.journal[0].body)
-    return str(seed)
+    secret, *_arguments = from_json(snapshot.journal[0].body)
+    return str(secret)

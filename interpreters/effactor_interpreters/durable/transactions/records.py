@@ -78,8 +78,8 @@ class RecordKey(NamedTuple):
     """Identifies a record, and the run to which it belongs.
 
     Attributes:
-        seed: The label of the run's seed. It changes when the run restarts with `Again`, or when
-            the run id is reused.
+        seed: The label of the run's secret, by the name of its column. It changes when the run
+            restarts with `Again`, or when the run id is reused.
     """
 
     key: str

@@ -158,7 +158,7 @@ class TransactionStep:
         origin = origin_of(step.key)
         try:
             with scope.entered():
-                yield DurableCall(RecordKey(as_key(key), origin.run, origin.seed), records, scope)
+                yield DurableCall(RecordKey(as_key(key), origin.run, origin.label), records, scope)
         except BaseException:
             use.has_raised = True
             raise

@@ -44,7 +44,7 @@ def new_scope(envelope: MessageEnvelope, key: StepKey, cell: Cell) -> KeyScope:
         subject = partial(_receiver_and_message, envelope.cell, type(cell.actor), envelope.message)
         work = KeyedWork(key, digest, records, subject)
     work.step = envelope.progress
-    work.secret = envelope.seed
+    work.secret = envelope.secret
     work.has_chosen_key = envelope.is_id_chosen
     return KeyScope(work, outer=envelope.sender_scope)
 

@@ -24,7 +24,7 @@ from __future__ import annotations
 from itertools import chain
 from typing import TYPE_CHECKING, Final, Literal, NamedTuple, TypeAlias
 
-from effactor_interpreters.storage.outbox.message_seeds import without_seeds
+from effactor_interpreters.storage.outbox.message_secrets import without_secrets
 from effactor_interpreters.storage.outbox.needs import Need, is_need
 from effactor_interpreters.storage.outbox.track_keys import backlog_name, texts_to_store
 from effactor_interpreters.storage.transactions import as_key, as_text, execute, execute_many
@@ -581,7 +581,7 @@ def _readable(entry: ListedEntry, damage: str) -> ListedEntry:
         receiver=text_or_placeholder(entry.receiver),
         attempts=entry.attempts if type(entry.attempts) is int else 0,
         error=text_or_placeholder(entry.error),
-        body=without_seeds(text_or_placeholder(entry.body)),
+        body=without_secrets(text_or_placeholder(entry.body)),
     )
 
 

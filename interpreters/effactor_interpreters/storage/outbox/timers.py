@@ -28,7 +28,7 @@ from zlib import crc32
 
 from effactor_interpreters.storage.outbox import entries as outbox
 from effactor_interpreters.storage.outbox.entries import TIMER_PREFIX, OutboxEntry
-from effactor_interpreters.storage.outbox.message_seeds import with_seed_of
+from effactor_interpreters.storage.outbox.message_secrets import with_secret_of
 from effactor_interpreters.storage.outbox.needs import is_need
 from effactor_interpreters.storage.outbox.track_keys import texts_to_store
 from effactor_interpreters.storage.transactions import as_key, execute, execute_many
@@ -180,12 +180,12 @@ def apply(actor: str, version: int, change: TimerChange, now: float) -> Transact
         return
     if change.id.schedule:
         # An equal periodic timer keeps its schedule, or daily deploys would put off a weekly job.
-        # It keeps its seed too, so that its ticks send the same ids after a restore.
+        # It keeps its secret too, so that its ticks send the same ids after a restore.
         # We still store it again if it differs, because it may outlive the old names of classes.
         any_tick = change.id._replace(tick="").text
         yield from execute(_REFRESH_TRACK, *track, needs)
         for old_needs, old_body in (yield from execute(_READ_EQUAL_ENTRY, *track, any_tick)):
-            body = with_seed_of(old_body, change.body)
+            body = with_secret_of(old_body, change.body)
             if (needs, body) != (old_needs, old_body):
                 yield from execute(_REFRESH_ENTRY, *track, needs, body)
             return

@@ -373,6 +373,6 @@ def _is_attempt_of(lost: DurableStep, step: DurableStep) -> bool:
     """Return whether *step* is a retry of *lost*: a later call of that function in its run."""
     if _are_concurrent(lost.position, step.position):
         return False
-    # A key is `run/seed/position`.
+    # A key is `run/label/position`.
     has_same_run = lost.key.rpartition("/")[0] == step.key.rpartition("/")[0]
     return has_same_run and function_of(lost.operation) == function_of(step.operation)

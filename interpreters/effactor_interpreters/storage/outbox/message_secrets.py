@@ -1,16 +1,16 @@
-"""The seed of a message, from which follow the ids of all that its handler stores in the outbox.
+"""The secret of a message, from which follow the ids of all that its handler stores in the outbox.
 
 After a restore of the database, a message that was in the backup is handled again. What its handler
 tells, schedules and starts must then get the same ids as before, or a provider would act twice. So
-each entry of the outbox is stored with a secret seed, and the entries that its handler makes derive
-their ids and their own seeds from it. A message from a durable step uses the seed of its run. Any
-other message is not in a backup before it is handled, and its handler's entries get random ids.
+each entry of the outbox is stored with a secret, and the entries that its handler makes derive
+their ids and their own secrets from it. A message from a durable step uses the secret of its run.
+Any other message is not in a backup before it is handled, and its handler's entries get random ids.
 
 Invariants:
 
 * No id follows from the id of a message alone. A sender may use that id again once its reply is
   pruned or deleted, and the receivers would take the new tells for repetitions.
-* An id reveals no seed. The UUIDs of a run that a handler starts follow from that seed.
+* An id reveals no secret. The UUIDs of a run that a handler starts follow from that secret.
 
 Rejected: deriving an id from the contents of a message, which may hold the time of day.
 """
@@ -21,10 +21,10 @@ import re
 from hashlib import blake2b
 from typing import Final, NamedTuple, Protocol
 
-# The prefix lets us find a seed in a body that we cannot decode.
+# The prefix lets us find a secret in a body that we cannot decode. It is stored, so it stays.
 _PREFIX: Final = "effactor-seed-"
-_SEED: Final = re.compile(f"{_PREFIX}[0-9a-f]+")
-# An entry that starts a run has the run's seed instead: a public label, a dash and a secret.
+_SECRET: Final = re.compile(f"{_PREFIX}[0-9a-f]+")
+# An entry that starts a run has the run's secret instead: a public label, a dash and hidden bits.
 _SECRET_OF_RUN: Final = re.compile(r'(?<="[0-9a-f]{8}-)[0-9a-f]{32}')
 
 
@@ -41,7 +41,7 @@ class IdSource(Protocol):
 
 
 class DerivedIds(NamedTuple):
-    """The `IdSource` for one send by the handler of a message with a seed.
+    """The `IdSource` for one send by the handler of a message with a secret.
 
     Attributes:
         handler: The path of the actor that handles the message.
@@ -49,7 +49,7 @@ class DerivedIds(NamedTuple):
         count_before: How many sends for *target* this call of the handler has made before.
     """
 
-    seed: str
+    secret: str
     handler: str
     target: str
     count_before: int
@@ -65,20 +65,20 @@ class DerivedIds(NamedTuple):
         return blake2b(ascii([*self, purpose]).encode(), digest_size=16).hexdigest()
 
 
-def new_seed(ids: IdSource) -> str:
-    """Return the seed to store in the body of an entry, after its message."""
+def new_secret(ids: IdSource) -> str:
+    """Return the secret to store in the body of an entry, after its message."""
     return _PREFIX + ids.secret()
 
 
-def with_seed_of(old_body: object, new_body: str) -> str:
-    """Return *new_body* with the seed of *old_body*, unless that is damaged and has none."""
-    old_seeds = _SEED.findall(str(old_body))
-    if not old_seeds:
+def with_secret_of(old_body: object, new_body: str) -> str:
+    """Return *new_body* with the secret of *old_body*, unless that is damaged and has none."""
+    old_secrets = _SECRET.findall(str(old_body))
+    if not old_secrets:
         return new_body
-    new_seeds = _SEED.findall(new_body)
-    return new_body.replace(new_seeds[-1], old_seeds[-1])
+    new_secrets = _SECRET.findall(new_body)
+    return new_body.replace(new_secrets[-1], old_secrets[-1])
 
 
-def without_seeds(body: str) -> str:
+def without_secrets(body: str) -> str:
     """Return the body of an entry for display."""
-    return _SECRET_OF_RUN.sub("...", _SEED.sub(f"{_PREFIX}...", body))
+    return _SECRET_OF_RUN.sub("...", _SECRET.sub(f"{_PREFIX}...", body))

@@ -1,22 +1,22 @@
-"""Gives a new round the seed of the oldest waiting signal, so that a restore charges once.
+"""Gives a new round the secret of the oldest waiting signal, so that a restore charges once.
 
-Each signal for an id with rounds is stored with a seed. If the signal is in a backup, its round has
-the same keys after a restore. A signal that is sent after the restore has a new seed, and so its
-round cannot get the keys of a round that was lost.
+Each signal for an id with rounds is stored with a secret. If the signal is in a backup, its round
+has the same keys after a restore. A signal that is sent after the restore has a new secret, and so
+its round cannot get the keys of a round that was lost.
 
-A round needs its seed before it reads a signal. Signals of one name are read in order, so if one
+A round needs its secret before it reads a signal. Signals of one name are read in order, so if one
 name waits, the oldest signal is the one that the round reads. If several names wait, we cannot know
 that, and promise nothing.
 
-Invariant: no two rounds get the same seed. A round may leave the oldest signal unread, so that
+Invariant: no two rounds get the same secret. A round may leave the oldest signal unread, so that
 signal counts the rounds that it has begun, in the commit that begins them. An owner that has loaded
-the signal from the inbox must update its copy, which it will later write to the journal. The seeds
-of its further rounds also follow from the signals around it. So a signal that nobody reads does not
-give all new signals the keys of lost ones.
+the signal from the inbox must update its copy, which it will later write to the journal. The
+secrets of its further rounds also follow from the signals around it. So a signal that nobody reads
+does not give all new signals the keys of lost ones.
 
 Rejected:
 
-* Deriving the seed from that of the previous round, or from the number of the round. After a
+* Deriving the secret from that of the previous round, or from the number of the round. After a
   restore, a new signal would get the keys of a lost one, and its provider would ignore it.
 * Guessing the signal from the names for which the previous round has waited. A wrong guess has the
   same result.
@@ -27,8 +27,12 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, NamedTuple, TypeAlias
 
 from effactor_interpreters.durable.records.damage import readable
-from effactor_interpreters.durable.records.seeds import seed_of_further_round
-from effactor_interpreters.durable.records.signal_seeds import SignalSeed, seed_in, with_seed
+from effactor_interpreters.durable.records.run_secrets import secret_of_further_round
+from effactor_interpreters.durable.records.signal_secrets import (
+    SignalSecret,
+    secret_in,
+    with_secret,
+)
 from effactor_interpreters.durable.sql import inbox
 
 if TYPE_CHECKING:
@@ -59,7 +63,7 @@ class NextRound(NamedTuple):
         changed_item: Its first signal as it is stored now, if that is still in the inbox.
     """
 
-    seed: str
+    secret: str
     unread: Sequence[JournalEvent]
     changed_item: InboxItem | None = None
 
@@ -68,32 +72,36 @@ _Signal: TypeAlias = "JournalEvent | InboxItem"
 
 
 def first_item(signal: NewItem, now: float) -> InboxItem:
-    """Return the inbox item for a signal that gives its seed to the first round of an id."""
+    """Return the inbox item for a signal that gives its secret to the first round of an id."""
     item = signal.numbered(1, now, has_rounds=False)
-    return item._replace(link=with_seed(item.link, SignalSeed(signal.seed, rounds=1)))
+    return item._replace(link=with_secret(item.link, SignalSecret(signal.secret, rounds=1)))
 
 
-def take_seed(run: str, previous: PreviousRound, spare_seed: str) -> Transaction[NextRound | None]:
-    """Find the seed for a round that begins now, or return None if no signal waits.
+def take_secret(
+    run: str, previous: PreviousRound, spare_secret: str
+) -> Transaction[NextRound | None]:
+    """Find the secret for a round that begins now, or return None if no signal waits.
 
-    The run must be locked. *spare_seed* is used if the seed of the first signal is damaged.
+    The run must be locked. *spare_secret* is used if the secret of the first signal is damaged.
     """
     oldest = yield from _oldest_of_each_name(run, previous)
     if not oldest:
         return None
     first, *others = oldest
-    stored = seed_in(_link_of(first)) or SignalSeed(spare_seed)
-    seed = stored.seed
+    stored = secret_in(_link_of(first)) or SignalSecret(spare_secret)
+    secret = stored.secret
     if stored.rounds:
-        read = previous.last_read and seed_in(previous.last_read.detail)
-        around = [read, *(seed_in(_link_of(each)) for each in others)]
-        seed = seed_of_further_round(seed, stored.rounds, [each.seed for each in around if each])
-    link = with_seed(_link_of(first), stored._replace(rounds=stored.rounds + 1))
+        read = previous.last_read and secret_in(previous.last_read.detail)
+        around = [read, *(secret_in(_link_of(each)) for each in others)]
+        secret = secret_of_further_round(
+            secret, stored.rounds, [each.secret for each in around if each]
+        )
+    link = with_secret(_link_of(first), stored._replace(rounds=stored.rounds + 1))
     if isinstance(first, inbox.InboxItem):
         yield from inbox.set_link(run, first.number, link)
-        return NextRound(seed, previous.unread, first._replace(link=link))
+        return NextRound(secret, previous.unread, first._replace(link=link))
     unread = [each._replace(detail=link) if each is first else each for each in previous.unread]
-    return NextRound(seed, unread)
+    return NextRound(secret, unread)
 
 
 def _oldest_of_each_name(run: str, previous: PreviousRound) -> Transaction[list[_Signal]]:

@@ -39,7 +39,7 @@ from effactor.durable import Durable, ui
 from effactor.errors import RunStuck
 from effactor.interpreters import simulate
 from effactor.programs import Again, free_cron, free_run_child, free_start, step_key
-from effactor_interpreters.durable.records import seeds
+from effactor_interpreters.durable.records import run_secrets
 from effactor_interpreters.durable.records.programs import DecodedCall, Programs
 from effactor_interpreters.durable.records.steps import DurableStep
 from effactor_interpreters.live.world import LiveWorld
@@ -136,7 +136,7 @@ def secrets(monkeypatch: pytest.MonkeyPatch) -> set[str]:
 
     def noting(programs: Programs, name: str, body: str) -> DecodedCall:
         call = decode(programs, name, body)
-        found.add(call.seed.partition("-")[2])
+        found.add(call.secret.partition("-")[2])
         return call
 
     monkeypatch.setattr(Programs, "decode", noting)
@@ -216,13 +216,15 @@ async def test_no_secret_follows_from_the_label_that_a_run_gets_after_again(
 ) -> None:
     # That label is public but differs between stores, which would hide a secret that is derived
     # from it. So make it equal too: then the stores differ only in their first secret.
-    derived = seeds.derived
+    derived = run_secrets.derived
 
-    def with_equal_labels(seed: str, purpose: str) -> bytes:
+    def with_equal_labels(secret: str, purpose: str) -> bytes:
         purpose = purpose.partition(" at ")[0]  # the due time of a cron differs too
-        return derived(seeds.label_of(seed) if purpose == "label after Again" else seed, purpose)
+        return derived(
+            run_secrets.label_of(secret) if purpose == "label after Again" else secret, purpose
+        )
 
-    monkeypatch.setattr(seeds, "derived", with_equal_labels)
+    monkeypatch.setattr(run_secrets, "derived", with_equal_labels)
     monkeypatch.setattr(LiveWorld, "identity", fixed_identity)
     stores: list[dict[str, Drawn]] = []
     for name in "ours.db", "theirs.db":
@@ -263,7 +265,7 @@ async def test_nothing_shows_a_part_of_the_secret_of_a_run(
     engine = await new_engine(request, kind, tmp_path / "shop.db")
     async with engine.process(*PROGRAMS) as durable:
         await draw_in_all_kinds_of_runs(durable)
-        if kind != "temporal":  # the journal of a round has the seed of its signal
+        if kind != "temporal":  # the journal of a round has the secret of its signal
             await durable.signal("rounds", "kind", "round", start=in_rounds())
             await durable.result("rounds")
         shown = repr([await durable.status(run.id) for run in await durable.runs()])
@@ -351,7 +353,9 @@ def test_in_a_simulation_the_draws_of_all_runs_follow_from_its_seed() -> None:
     assert simulate(scenario, seed=2).value != first
 
 
-def test_the_repr_of_a_step_hides_the_seed_and_the_encoded_arguments() -> None:
+def test_the_repr_of_a_step_hides_the_secret_and_the_encoded_arguments() -> None:
     operation: Any = free_call(print)
-    step = DurableStep("0", "r/a/0", operation, "call print()", {}, seed="secret", encoded="secret")
+    step = DurableStep(
+        "0", "r/a/0", operation, "call print()", {}, secret="secret", encoded="secret"
+    )
     assert repr(step) == "<DurableStep r/a/0: call print()>"
