@@ -14,10 +14,10 @@ import click
 
 from effactor._internal.shown_errors import without_secrets
 from effactor.errors import EffactorError
-from effactor_interpreters.fibers.diagnosis.user_code import OWN_FOLDERS, is_user_file
+from effactor_interpreters.fibers.diagnosis.user_code import EFFACTOR_FOLDERS, is_user_file
 
 _LIBRARY_PATHS: Final = (
-    *OWN_FOLDERS,
+    *EFFACTOR_FOLDERS,
     str(Path(asyncio.__file__).parent) + os.sep,
     str(Path(click.__file__).parent) + os.sep,
     contextlib.__file__,

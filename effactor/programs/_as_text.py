@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from types import FrameType
 
 _INTERPRETERS: Final = "effactor_interpreters."
-_OWN_PACKAGES: Final = ("effactor.", _INTERPRETERS)
+_EFFACTOR_PACKAGES: Final = ("effactor.", _INTERPRETERS)
 
 _REFUSAL: Final = (
     'this is a program, not its result, so it cannot be part of a string; write "yield from" '
@@ -30,7 +30,7 @@ _REFUSAL: Final = (
 
 def refuse_as_text(program: object, caller: FrameType, *, is_format: bool) -> None:
     """Raise `TypeError` unless the code in *caller* may convert *program* to a string."""
-    if _module_of(caller).startswith(_OWN_PACKAGES):
+    if _module_of(caller).startswith(_EFFACTOR_PACKAGES):
         return
     frame: FrameType | None = caller
     while frame is not None and not _module_of(frame).startswith(_INTERPRETERS):

@@ -57,7 +57,7 @@ P = TypeVar("P", bound="type[Any]")
 _REPR_DEPTH = 6
 _REPR_NODES = 60
 
-_OWN_PACKAGES: Final = ("effactor.", "effactor_interpreters.")
+_EFFACTOR_PACKAGES: Final = ("effactor.", "effactor_interpreters.")
 
 _program_class: list[type[Any]] = []  # `register_program_class` adds `Program` here
 
@@ -440,7 +440,7 @@ def factory_name(factory: object) -> str:
 def defined_at(function: object) -> str:
     """Return where a function is defined, as in ` (shop.py:12)`, or "" if it is not the user's."""
     source = inspect.unwrap(function_behind(function))
-    if type(source) is not FunctionType or str(source.__module__).startswith(_OWN_PACKAGES):
+    if type(source) is not FunctionType or str(source.__module__).startswith(_EFFACTOR_PACKAGES):
         return ""
     file = re.split(r"[/\\]", source.__code__.co_filename)[-1]
     return f" ({file}:{source.__code__.co_firstlineno})"

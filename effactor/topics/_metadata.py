@@ -17,7 +17,7 @@ Timestamp: TypeAlias = float | datetime
 Headers: TypeAlias = Mapping[str, bytes | str | None] | Sequence[tuple[str, bytes | str | None]]
 """The headers of a message: a dict, or a list of pairs in which names may repeat."""
 
-OWN_PREFIX: Final = "effactor-"
+EFFACTOR_PREFIX: Final = "effactor-"
 # The header in which a forwarded event carries its offsets in earlier topics.
 ROUTE: Final = "effactor-route"
 REPLY_TO: Final = "Faust-Ag-ReplyTo"
@@ -46,7 +46,7 @@ NO_METADATA: Final = MessageMetadata()
 
 def is_reserved(header: str) -> bool:
     """Return whether the header name is reserved for effactor's own use."""
-    return header.startswith(OWN_PREFIX) or header in {REPLY_TO, CORRELATION_ID}
+    return header.startswith(EFFACTOR_PREFIX) or header in {REPLY_TO, CORRELATION_ID}
 
 
 def to_datetime(milliseconds: int | None) -> datetime | None:

@@ -16,7 +16,7 @@ from effactor.stream_agents import App
 from effactor.topics import Subscription, topic
 from effactor_interpreters.brokers.kafka import transactions
 from effactor_interpreters.brokers.kafka.clients import ClientFactory
-from effactor_interpreters.brokers.kafka.own_settings import OWN_SETTINGS
+from effactor_interpreters.brokers.kafka.internal_settings import INTERNAL_SETTINGS
 
 # The rules depend on how a topic's name begins, so that one server stands for several services.
 # Those of "msk" are from https://docs.aws.amazon.com/msk/latest/developerguide/serverless-config.html
@@ -205,7 +205,7 @@ async def test_no_app_or_group_starts_on_one_node_whose_transactions_need_three(
 
 @pytest.mark.parametrize("prefix", ["", "topic."])
 def test_each_setting_that_effactor_must_choose_is_refused_by_its_name(prefix):
-    for name in OWN_SETTINGS:
+    for name in INTERNAL_SETTINGS:
         with pytest.raises(ValueError, match=f"cannot change {prefix}{name}, because"):
             KafkaBroker("a", config={prefix + name: "other"})
 
@@ -255,6 +255,6 @@ async def test_no_client_overwrites_a_setting_that_is_accepted(kafka_server, mon
         write(kafka_server, f"{name}-orders", b"no number")
         await until(lambda: broker.dead_letters(f"{name}-orders"))
         await broker._backend.latest(topic(f"{name}-orders.dead-letters", object, compact=True))
-    assert fixed_names - OWN_SETTINGS.keys() == {"client.id", "group.id"}
+    assert fixed_names - INTERNAL_SETTINGS.keys() == {"client.id", "group.id"}
     for config in configs:
         assert config.items() >= tuning.items()

@@ -6,7 +6,7 @@ from sessions import plugin_options
 
 pytestmark = pytest.mark.process
 
-OWN_FOLDERS = """
+EFFACTOR_FOLDERS = """
 import os, pathlib
 
 @pytest.fixture
@@ -34,7 +34,7 @@ def test_it(sim, ledger, capfd):
     ids=["option", "setting", "xdist"],
 )
 def test_each_process_has_its_own_tmp_path_and_output(session, pytester, options):
-    session(OWN_FOLDERS, "--effactor-schedules=30", *options).assert_outcomes(passed=1)
+    session(EFFACTOR_FOLDERS, "--effactor-schedules=30", *options).assert_outcomes(passed=1)
     assert len({file.read_text() for file in pytester.path.glob("*.folder")}) == 3
 
 

@@ -45,7 +45,7 @@ INSTEAD_OF_WAITING: Final = (
     "after some time, write stream.batch(n, within=seconds), or let an @app.timer send an event"
 )
 
-_OWN_ERRORS: Final = (StaleStore, RegistryUnavailable, EntryFailed, WrongTime)
+_INTERNAL_ERRORS: Final = (StaleStore, RegistryUnavailable, EntryFailed, WrongTime)
 """Errors that the retry logic in `Attempts` must see, even if the agent's function catches them."""
 
 _ADVICE: Final = "catch errors inside of the loop, and use no break or return"
@@ -144,13 +144,13 @@ class AgentLoop:
         return self._error is None and self._last_stage().unit is None
 
     @property
-    def own_error(self) -> Exception | None:
+    def internal_error(self) -> Exception | None:
         """The error that ended the loop, if effactor or the broker raised it. Otherwise None.
 
         The error is returned even if the agent's function has caught it.
         """
         error = self._error
-        if isinstance(error, _OWN_ERRORS):
+        if isinstance(error, _INTERNAL_ERRORS):
             return error
         broker_error = self._last_stage().broker_error
         return broker_error if error is broker_error else None
@@ -294,8 +294,8 @@ class AgentLoop:
         """
         consumer = self._last_stage()
         error = self._error
-        if self.own_error is not None:
-            raise self.own_error
+        if self.internal_error is not None:
+            raise self.internal_error
         if consumer.is_over:
             return  # we are shutting down; an unfinished event is redelivered to the next worker
         if not self.is_idle:

@@ -150,7 +150,7 @@ class Attempts:
                         why = str(tables.failure)
                         tables.raise_failure()
                     why = f"its function failed: {quoted(error)}"
-                    await self._on_failure(loop.own_error or error, loop)
+                    await self._on_failure(loop.internal_error or error, loop)
                 else:
                     why = "its function has returned"
                     has_returned = True

@@ -10,7 +10,7 @@ import msgspec
 from effactor.topics._json.scalars import Undeclared
 from effactor.topics._json.shape import (
     Data,
-    OwnShape,
+    EffactorShape,
     Shape,
     WithContent,
     check_kind,
@@ -211,7 +211,7 @@ class Variant(NamedTuple):
     wrap: Callable[[Any], Any]
 
 
-class Variants(OwnShape):
+class Variants(EffactorShape):
     """Converts a `Result` or `Maybe` from the `returns` library to JSON like `{"success": 5}`."""
 
     def __init__(self, cls: type[Any], variants: Mapping[str, Variant]) -> None:

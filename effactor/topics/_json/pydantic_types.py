@@ -15,7 +15,7 @@ from effactor.topics._json.records import WithFields
 from effactor.topics._json.shape import (
     MISMATCH_ERRORS,
     Data,
-    OwnShape,
+    EffactorShape,
     Shape,
     WithContent,
     all_shapes,
@@ -144,7 +144,7 @@ def _read_field(field: JsonField, data: Data) -> dict[JsonField, object]:
     return {}
 
 
-class Secret(OwnShape, WithContent):
+class Secret(EffactorShape, WithContent):
     """Converts `SecretStr`, `SecretBytes` and `Secret[T]` by writing the value unmasked."""
 
     @override

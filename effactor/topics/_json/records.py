@@ -16,7 +16,7 @@ from effactor.actors._method_calls import SPELLING
 from effactor.programs._type_hints import arguments_of, substitute
 from effactor.topics._json.former_fields import SPELLING_KEY, FormerKeys, JsonField
 from effactor.topics._json.scalars import Undeclared
-from effactor.topics._json.shape import Data, OwnShape, Shape, check_kind, convert_at
+from effactor.topics._json.shape import Data, EffactorShape, Shape, check_kind, convert_at
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection
@@ -155,7 +155,7 @@ class Dataclass(JsonObject):
         return not hasattr(self.cls, "__attrs_attrs__")
 
 
-class MethodCall(OwnShape, Dataclass):
+class MethodCall(EffactorShape, Dataclass):
     """Converts the message of an `@actormethod`, with the spelling of its arguments."""
 
     @override
@@ -285,7 +285,7 @@ class DictWithTypes(JsonObject):
         return values
 
 
-class Error(OwnShape):
+class Error(EffactorShape):
     """Converts an exception's `args` and attributes. It is decoded as the declared class."""
 
     def __init__(self, cls: type[Exception]) -> None:

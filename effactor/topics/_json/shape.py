@@ -77,7 +77,7 @@ class Shape(ABC):
             raise TypeError(f"expected {self.cls.__name__}, got {type(value).__name__}")
 
 
-class OwnShape(Shape):
+class EffactorShape(Shape):
     """A shape with an effactor-specific JSON format, which msgspec and pydantic cannot produce."""
 
     @override

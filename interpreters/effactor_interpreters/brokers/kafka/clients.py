@@ -49,7 +49,8 @@ class ClientFactory:
     ) -> Client:
         """Make a client. The user's settings replace the *defaults*.
 
-        Each name in *fixed* belongs in `OWN_SETTINGS`, so that no user's setting is overwritten.
+        Each name in *fixed* belongs in `INTERNAL_SETTINGS`, so that no user's setting is
+        overwritten.
         """
         config: dict[str, object] = {
             "client.id": self.id,

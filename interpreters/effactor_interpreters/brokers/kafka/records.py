@@ -23,8 +23,8 @@ from effactor.topics._broker import Resent, StoredDeadLetter
 from effactor.topics._codecs import TOMBSTONE, Codec, Encoded, TopicEnvelope
 from effactor.topics._metadata import (
     CORRELATION_ID,
+    EFFACTOR_PREFIX,
     NO_METADATA,
-    OWN_PREFIX,
     REPLY_TO,
     ROUTE,
     to_datetime,
@@ -241,7 +241,9 @@ def _read_message(
     opens: bool,
 ) -> Encoded | TopicEnvelope | Resent:
     foreign = [
-        (name, data) for name, data in headers if name == ROUTE or not name.startswith(OWN_PREFIX)
+        (name, data)
+        for name, data in headers
+        if name == ROUTE or not name.startswith(EFFACTOR_PREFIX)
     ]
     if value is None:
         encoded = TOMBSTONE._replace(headers=foreign)

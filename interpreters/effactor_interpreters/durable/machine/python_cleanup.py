@@ -38,7 +38,7 @@ from effactor._internal.source_files import lines_of
 from effactor.actors._run_inbox import free_inbox
 from effactor.programs._errors import RunStuck
 from effactor_interpreters.durable.machine.global_reads import global_reads
-from effactor_interpreters.fibers.diagnosis.user_code import OWN_FOLDERS
+from effactor_interpreters.fibers.diagnosis.user_code import EFFACTOR_FOLDERS
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
@@ -268,7 +268,9 @@ def _has_try(code: CodeType) -> bool:
 
     This check is cheap, and lets us skip parsing for most do-blocks.
     """
-    return _BEGINS_A_HANDLER in code.co_code[::2] and not code.co_filename.startswith(OWN_FOLDERS)
+    return _BEGINS_A_HANDLER in code.co_code[::2] and not code.co_filename.startswith(
+        EFFACTOR_FOLDERS
+    )
 
 
 # ------------------------------------------------------------ the syntax tree
@@ -553,7 +555,7 @@ def _step_free_calls_of_function(called: Any, depth: int) -> list[list[object]]:
     if class_of(function) is not FunctionType or not depth:
         return []
     helper = _Generator.of_function(function)
-    if helper.code.co_filename.startswith(OWN_FOLDERS):
+    if helper.code.co_filename.startswith(EFFACTOR_FOLDERS):
         return []
     inner_programs = _programs_in(helper.code, _body_of(helper))
     return [_step_free_calls_in(helper, program, depth - 1) for program in inner_programs]

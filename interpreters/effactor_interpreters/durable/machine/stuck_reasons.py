@@ -22,7 +22,7 @@ from effactor_interpreters.durable.records.steps import is_call
 from effactor_interpreters.fibers import frames
 from effactor_interpreters.fibers.ancestry import fiber_and_ancestors, frames_of
 from effactor_interpreters.fibers.diagnosis.unretried import why_not_retried
-from effactor_interpreters.fibers.diagnosis.user_code import OWN_FOLDERS
+from effactor_interpreters.fibers.diagnosis.user_code import EFFACTOR_FOLDERS
 from effactor_interpreters.fibers.outcomes import REFUSALS, WorkflowRefused
 from effactor_interpreters.fibers.synchronous import error_of
 from effactor_interpreters.fibers.timeouts import TimeoutWait
@@ -249,6 +249,6 @@ def user_frame_of(fiber: Fiber) -> FrameType | None:
     for each in fiber_and_ancestors(fiber):
         for kind, payload in frames_of(each):
             frame: FrameType | None = payload.gi_frame if kind == frames.BLOCK else None
-            if frame is not None and not frame.f_code.co_filename.startswith(OWN_FOLDERS):
+            if frame is not None and not frame.f_code.co_filename.startswith(EFFACTOR_FOLDERS):
                 return frame
     return None

@@ -58,7 +58,7 @@ class FirstCalls:
         execution = self._execution
         comes_first = (
             checkpoint.name not in execution.names
-            and self._has_own_calls()
+            and self._has_user_calls()
             and execution.is_predictable
             and not execution.has_failed_attempt
             # The next attempt may not get this exception, and so may not come here.
@@ -87,7 +87,7 @@ class FirstCalls:
             await self._refuse_message_ids(new, arguments)
             self._refuse_random_arguments(new)
         # Once an agent run has recognized its first response, its marks decide.
-        is_left_to_marks = execution.has_recognized_call and not self._has_own_calls()
+        is_left_to_marks = execution.has_recognized_call and not self._has_user_calls()
         if execution.has_warned or is_left_to_marks:
             return
         names = [each.name for path, each in unreached.items() if path not in execution.reached]
@@ -141,7 +141,7 @@ class FirstCalls:
                 "again with new keys"
             )
 
-    def _has_own_calls(self) -> bool:
+    def _has_user_calls(self) -> bool:
         """Return whether the user's code makes the checkpoints here, and not an agent run."""
         return self._scope.path == self._scope.within
 

@@ -9,7 +9,7 @@ from effactor._internal.quoting import (
     without_credentials,
 )
 from effactor._internal.shown_errors import without_secrets
-from effactor_interpreters.fibers.diagnosis.user_code import OWN_FOLDERS
+from effactor_interpreters.fibers.diagnosis.user_code import EFFACTOR_FOLDERS
 from effactor_interpreters.storage.values.exceptions import repeats_frames
 
 _MAX_DEPTH: Final = 10
@@ -20,7 +20,7 @@ _LONGEST_TRACEBACK: Final = 10_000
 def traceback_of(error: BaseException) -> str:
     """Format the traceback of *error* without secrets. Cut out the middle if it is very long."""
     traceback = TracebackException.from_exception(without_secrets(error), compact=True)
-    _drop_own_frames(traceback)
+    _drop_effactor_frames(traceback)
     _drop_repeated_frames(traceback, _MAX_DEPTH)
     text = without_credentials("".join(traceback.format()).rstrip())
     if len(text) <= _LONGEST_TRACEBACK:
@@ -29,15 +29,17 @@ def traceback_of(error: BaseException) -> str:
     return f"{text[:half]}\n...\n{text[-half:]}"
 
 
-def _drop_own_frames(traceback: TracebackException) -> None:
+def _drop_effactor_frames(traceback: TracebackException) -> None:
     """Remove effactor's frames, except for those that follow the user's last frame.
 
     We keep those because they may show the cause.
     """
     stack = traceback.stack
-    is_own = [frame.filename.startswith(OWN_FOLDERS) for frame in stack]
-    last = max((index for index, own in enumerate(is_own) if not own), default=0)
-    stack[:] = [frame for index, frame in enumerate(stack) if index >= last or not is_own[index]]
+    is_internal = [frame.filename.startswith(EFFACTOR_FOLDERS) for frame in stack]
+    last = max((index for index, own in enumerate(is_internal) if not own), default=0)
+    stack[:] = [
+        frame for index, frame in enumerate(stack) if index >= last or not is_internal[index]
+    ]
 
 
 def _drop_repeated_frames(traceback: TracebackException, depth: int) -> None:

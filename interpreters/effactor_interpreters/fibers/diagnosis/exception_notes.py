@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Final, override
 
 from effactor._internal.shown_errors import get_logger
 from effactor.programs._errors import Failed
-from effactor_interpreters.fibers.diagnosis.user_code import OWN_FOLDERS
+from effactor_interpreters.fibers.diagnosis.user_code import EFFACTOR_FOLDERS
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -148,7 +148,7 @@ def note_ask_location(defect: BaseException, failure: BaseException) -> None:
     path = [
         f'  File "{frame.filename}", line {frame.lineno}, in {frame.name}'
         for frame in frames
-        if not frame.filename.startswith(OWN_FOLDERS)
+        if not frame.filename.startswith(EFFACTOR_FOLDERS)
     ]
     if path:
         note(defect, "\n".join(["the ask was sent in", *path]))

@@ -65,9 +65,9 @@ def line_in_blocks(frames: Frame) -> str:
     while frames is not None:
         _, payload, frames = frames
         if payload.__class__ is GeneratorType:
-            own = [each for each in frames_of(payload) if is_user_file(each.f_code.co_filename)]
-            if own:
-                return line_of(own[-1])
+            of_user = [each for each in frames_of(payload) if is_user_file(each.f_code.co_filename)]
+            if of_user:
+                return line_of(of_user[-1])
     return ""
 
 

@@ -12,7 +12,7 @@ from typing import Final
 from effactor._internal.module_names import module_of
 from effactor.programs._errors import has_failed_cleanup
 from effactor_interpreters.fibers.diagnosis.exception_notes import note
-from effactor_interpreters.fibers.diagnosis.user_code import OWN_FOLDERS
+from effactor_interpreters.fibers.diagnosis.user_code import EFFACTOR_FOLDERS
 
 _NOT_RETRIED: Final = "it was not retried, because "
 
@@ -37,7 +37,7 @@ def note_not_retried(defect: BaseException, on: tuple[type[BaseException], ...])
 def note_bug_after_step(defect: BaseException) -> None:
     """Add a note that *defect* was not retried because the step itself had already succeeded."""
     traceback = extract_tb(defect.__traceback__)
-    lines = [frame for frame in traceback if not frame.filename.startswith(OWN_FOLDERS)]
+    lines = [frame for frame in traceback if not frame.filename.startswith(EFFACTOR_FOLDERS)]
     place = f"line {lines[-1].lineno} of {lines[-1].filename}" if lines else "the workflow"
     note(
         defect,

@@ -45,7 +45,7 @@ def _compiled_folder_of(function: Callable[..., object]) -> str:
     return folder + os.sep
 
 
-OWN_FOLDERS: Final = (
+EFFACTOR_FOLDERS: Final = (
     *(_folder_of("effactor"), _folder_of("effactor_interpreters")),
     # A .pyc file without source keeps the path at which it was compiled.
     *(_compiled_folder_of(add_application), _compiled_folder_of(_folder_of)),
@@ -75,7 +75,7 @@ def add_if_web_application(module: str, variables: Mapping[str, object]) -> None
 @cache
 def is_stdlib_or_effactor(file: str) -> bool:
     """Return whether a source file belongs to the standard library or to effactor."""
-    if file.startswith(OWN_FOLDERS):
+    if file.startswith(EFFACTOR_FOLDERS):
         return True
     return file.startswith((_STDLIB, "<frozen")) and _SITE_FOLDERS.isdisjoint(file.split(os.sep))
 

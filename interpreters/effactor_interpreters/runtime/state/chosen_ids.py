@@ -14,7 +14,7 @@ from effactor._steps.running_calls import current_call
 from effactor._steps.scopes import current_scope
 from effactor._steps.subtasks import SubtaskId
 
-OWN_ID_HEADER: Final = "effactor-own-id"
+INTERNAL_ID_HEADER: Final = "effactor-own-id"
 """The header that marks an id as effactor's own on its way to another process."""
 # `used_id_error` sets this attribute, and the outbox reads it through `is_used_id_error`. We use no
 # subclass, because messages would show its private name.
@@ -22,7 +22,7 @@ _USED_ID_MARK: Final = "__effactor_used_id__"
 
 
 @final
-class OwnId(str):
+class InternalId(str):
     """The id of a message or a run that effactor has made, where a user could have passed one."""
 
     __slots__ = ()
@@ -46,7 +46,7 @@ def is_chosen(message_id: str, receiver: str) -> bool:
     that code. But if one execution of the code sends it twice, the user has repeated it.
     """
     scope = current_scope.get()
-    if isinstance(message_id, OwnId | SubtaskId):
+    if isinstance(message_id, InternalId | SubtaskId):
         return False
     if scope is not None and scope.work.is_of_format_6:
         return False

@@ -20,7 +20,7 @@ from effactor_interpreters.fibers.diagnosis.discarded_programs import unrun_resu
 from effactor_interpreters.fibers.diagnosis.exception_notes import log_lost_error
 from effactor_interpreters.fibers.scopes import AmongHandlers
 from effactor_interpreters.runtime.persistence.encoding import encoding_of
-from effactor_interpreters.runtime.state.chosen_ids import OwnId
+from effactor_interpreters.runtime.state.chosen_ids import InternalId
 from effactor_interpreters.runtime.state.held_sends import held_sends
 from effactor_interpreters.runtime.state.parts import Part
 from effactor_interpreters.runtime.state.runs import ProgramRun
@@ -56,7 +56,7 @@ def start_independent(operation: StartIndependent[str], fiber: Fiber[Sender]) ->
         unique = system.world.identity() if held is None else held.new_run_id(name)
         run_id = f"{name}/{unique}"
     if held is not None:
-        held.start(operation.id or OwnId(run_id), operation.call)
+        held.start(operation.id or InternalId(run_id), operation.call)
         return run_id
     if system.closing:
         # The shutdown has already interrupted all runs, so it would not interrupt the new run, and

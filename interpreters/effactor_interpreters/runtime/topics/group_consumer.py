@@ -23,7 +23,7 @@ from effactor_interpreters.fibers.context.topic_spans import delivery_attributes
 from effactor_interpreters.fibers.context.variables import using_values
 from effactor_interpreters.runtime.lifecycle.join import call_when_stopped
 from effactor_interpreters.runtime.lifecycle.shutdown_gate import context_inside
-from effactor_interpreters.runtime.state.chosen_ids import OwnId
+from effactor_interpreters.runtime.state.chosen_ids import InternalId
 from effactor_interpreters.runtime.state.replies import settle
 from effactor_interpreters.runtime.topics.subscriber_gaps import fail_at_gap, gap_before
 
@@ -257,7 +257,7 @@ class GroupConsumer:
         if not cell.is_plain:
             _, key = entry
             headers = dict(batch.headers_of(number), topic=batch.topic, key=key)
-            options = SendOptions(id=OwnId(batch.id_of(number)), headers=headers)
+            options = SendOptions(id=InternalId(batch.id_of(number)), headers=headers)
         asking = cell.ask(message, timeout=math.inf, options=options)
         # Only `MemoryBroker` stores the publisher's context variables with a message.
         carried: Carried | None = getattr(entry, "carried", None)

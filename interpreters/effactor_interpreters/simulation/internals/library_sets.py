@@ -205,13 +205,13 @@ class StableSet(set[Any], metaclass=ProxyMeta):
 
 def needs_stable_set(module: dict[str, Any]) -> bool:
     """Return whether to replace `set` with `StableSet` in the module with these globals."""
-    if module.get("set", StableSet) is not StableSet or is_own_module(module):
+    if module.get("set", StableSet) is not StableSet or is_user_module(module):
         return False
     is_async = not _ASYNC_PACKAGES.isdisjoint(map(_package_of, list(module.values())))
     return is_async and not any(map(_has_set_in_identity_test, _code_with_set(module)))
 
 
-def is_own_module(module: dict[str, Any]) -> bool:
+def is_user_module(module: dict[str, Any]) -> bool:
     """Return whether the module with these globals is the user's code."""
     return is_user_file(str(module.get("__file__", "")))
 

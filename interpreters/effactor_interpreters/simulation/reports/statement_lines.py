@@ -59,12 +59,12 @@ def source_line(frame: FrameType) -> SourceLine:
 def statement_line(stack: Sequence[FrameType]) -> SourceLine | None:
     """Return the innermost line of user code in *stack*, which is ordered outermost first."""
     frames = list(takewhile(lambda frame: not _executes(frame.f_code), stack))
-    own = [frame for frame in frames or stack if is_written_by_user(frame.f_code)]
-    if not own:
+    of_user = [frame for frame in frames or stack if is_written_by_user(frame.f_code)]
+    if not of_user:
         return None
-    line = source_line(own[-1])
+    line = source_line(of_user[-1])
     endpoint = _endpoint_in(frames)
-    if endpoint is None or endpoint is own[-1]:
+    if endpoint is None or endpoint is of_user[-1]:
         return line
     return line._replace(endpoint=source_line(endpoint))
 
@@ -78,8 +78,8 @@ def _endpoint_in(frames: Sequence[FrameType]) -> FrameType | None:
     # Skip the frames up to the web framework's call to the endpoint. If there is no such call,
     # search all frames. That happens when FastAPI runs a blocking endpoint in a thread.
     inner = frames[calls[-1] + 1 :] if calls else frames
-    own = (frame for frame in inner if is_written_by_user(frame.f_code))
-    return next((frame for frame in own if not is_decorator(frame.f_code)), None)
+    of_user = (frame for frame in inner if is_written_by_user(frame.f_code))
+    return next((frame for frame in of_user if not is_decorator(frame.f_code)), None)
 
 
 def is_decorator(code: CodeType) -> bool:

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any
 from effactor.traces._steps import SourceLine
 from effactor_interpreters.fibers.diagnosis.source_lines import frames_of, line_of
 from effactor_interpreters.fibers.diagnosis.user_code import (
-    OWN_FOLDERS,
+    EFFACTOR_FOLDERS,
     is_stdlib_or_effactor,
     is_user_file,
 )
@@ -44,7 +44,7 @@ def calling_frame() -> FrameType:
             return frame
         if library is None:
             library = None if is_stdlib_or_effactor(file) else frame
-        elif file.startswith(OWN_FOLDERS):
+        elif file.startswith(EFFACTOR_FOLDERS):
             break  # the frames further out only started the simulation
         frame = frame.f_back
     return library or frame
@@ -60,9 +60,9 @@ def is_called_by_library() -> bool:
 def waits_at(task: asyncio.Task[Any]) -> str:
     """Describe where *task* is waiting, preferring the innermost line of the user's code."""
     frames = list(frames_of(task.get_coro()))
-    own = [frame for frame in frames if is_user_file(frame.f_code.co_filename)] or frames[:1]
-    is_new = not own or own[-1].f_lineno == own[-1].f_code.co_firstlineno
-    return "at its start" if is_new else f"at {line_of(own[-1])}"
+    of_user = [frame for frame in frames if is_user_file(frame.f_code.co_filename)] or frames[:1]
+    is_new = not of_user or of_user[-1].f_lineno == of_user[-1].f_code.co_firstlineno
+    return "at its start" if is_new else f"at {line_of(of_user[-1])}"
 
 
 def raising_line(error: BaseException) -> SourceLine | None:
@@ -72,8 +72,8 @@ def raising_line(error: BaseException) -> SourceLine | None:
     """
     frames = traceback.extract_tb(error.__traceback__)[::-1]
     others = [frame for frame in frames if not is_stdlib_or_effactor(frame.filename)]
-    own = [frame for frame in others if is_user_file(frame.filename)]
-    for frame in own or others:
+    of_user = [frame for frame in others if is_user_file(frame.filename)]
+    for frame in of_user or others:
         return SourceLine(frame.filename, frame.lineno, frame.line or "")
     return None
 

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
 # The modules whose frames lie between the user's call and the function that we watch.
 _STANDARD_WRAPPERS: Final = frozenset({"random", "secrets", "uuid"})
-_OWN_WRAPPERS: Final = (
+_EFFACTOR_WRAPPERS: Final = (
     "effactor_interpreters.simulation.sandbox.",
     "effactor_interpreters.simulation.internals.",
 )
@@ -109,7 +109,7 @@ def is_generated_init(frame: FrameType) -> bool:
 
 def _is_wrapper(frame: FrameType) -> bool:
     module = module_of(frame)
-    return module in _STANDARD_WRAPPERS or module.startswith(_OWN_WRAPPERS)
+    return module in _STANDARD_WRAPPERS or module.startswith(_EFFACTOR_WRAPPERS)
 
 
 def _is_written_by_user(frame: FrameType) -> bool:

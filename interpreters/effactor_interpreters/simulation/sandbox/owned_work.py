@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from effactor_interpreters.fibers.diagnosis.source_lines import frames_of, line_of
-from effactor_interpreters.fibers.diagnosis.user_code import OWN_FOLDERS, is_user_file
+from effactor_interpreters.fibers.diagnosis.user_code import EFFACTOR_FOLDERS, is_user_file
 from effactor_interpreters.simulation.internals.asyncio_internals import awaited_by
 
 if TYPE_CHECKING:
@@ -55,7 +55,7 @@ def is_called_by_effactor() -> bool:
     frame: FrameType | None = sys._getframe(1)
     while frame is not None and frame.f_code.co_filename.startswith(_ON_BEHALF):
         frame = frame.f_back
-    return frame is not None and frame.f_code.co_filename.startswith(OWN_FOLDERS)
+    return frame is not None and frame.f_code.co_filename.startswith(EFFACTOR_FOLDERS)
 
 
 def describe_task(task: Task[Any]) -> str:

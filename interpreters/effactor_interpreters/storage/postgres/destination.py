@@ -152,7 +152,7 @@ def _user_of_process(where: str) -> str:
 # ---------------------------------------------------------------- service files
 
 
-def own_service_file() -> Path:
+def user_service_file() -> Path:
     """Return the path of the user's service file, which need not exist."""
     home = Path(os.path.expanduser("~"))  # noqa: PTH111 - `Path.home` raises if there is none
     if sys.platform == "win32":
@@ -161,7 +161,7 @@ def own_service_file() -> Path:
 
 
 def _find_service(where: str, service: str) -> dict[str, str]:
-    files = [own_service_file()]
+    files = [user_service_file()]
     if folder := os.environ.get("PGSYSCONFDIR"):
         files.append(Path(folder, "pg_service.conf"))
     for file in files:

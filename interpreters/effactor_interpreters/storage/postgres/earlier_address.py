@@ -15,8 +15,8 @@ from typing import TYPE_CHECKING
 from effactor_interpreters.storage.postgres.destination import (
     DEFAULT_PORT,
     completed,
-    own_service_file,
     read_service,
+    user_service_file,
 )
 from effactor_interpreters.storage.postgres.url import host_entries
 
@@ -50,7 +50,7 @@ def _read_as_asyncpg(url: PostgresUrl) -> Destination:
         in_url.setdefault("port", os.environ.get("PGPORT", ""))
     in_service: dict[str, str] = {}
     if "service" in query:
-        in_service = read_service("", own_service_file(), query["service"]) or {}
+        in_service = read_service("", user_service_file(), query["service"]) or {}
     if not any(("user" in in_url, "user" in in_service, os.environ.get("PGUSER"))):
         with suppress(OSError):
             in_url["user"] = getpass.getuser()

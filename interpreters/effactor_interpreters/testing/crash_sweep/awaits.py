@@ -15,7 +15,7 @@ from inspect import CO_COROUTINE
 from typing import TYPE_CHECKING, Final, final
 
 from effactor_interpreters.fibers.diagnosis.source_lines import line_of
-from effactor_interpreters.fibers.diagnosis.user_code import OWN_FOLDERS, is_user_file
+from effactor_interpreters.fibers.diagnosis.user_code import EFFACTOR_FOLDERS, is_user_file
 from effactor_interpreters.simulation.internals.handles import SimulatedHandle
 
 if TYPE_CHECKING:
@@ -78,7 +78,7 @@ class AwaitWatcher:
             self._on_point(f"when the task {callee} had ended")
         # A return into effactor's own code needs no crash point. effactor performs a database
         # transaction next, and the sweep already tries a crash before each transaction.
-        elif not caller.f_code.co_filename.startswith(OWN_FOLDERS):
+        elif not caller.f_code.co_filename.startswith(EFFACTOR_FOLDERS):
             self._on_point(f"when {callee} had returned to {line_of(caller)}")
 
 

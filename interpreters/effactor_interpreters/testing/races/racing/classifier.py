@@ -29,7 +29,7 @@ from effactor_interpreters.testing.races.racing.findings import (
     Symptom,
 )
 from effactor_interpreters.testing.races.racing.pairs import Start
-from effactor_interpreters.testing.races.racing.report import frames_from_user, is_own_file
+from effactor_interpreters.testing.races.racing.report import frames_from_user, is_user_source
 from effactor_interpreters.testing.races.racing.run_state import RunState
 
 ONLY_BODIES_DIFFER: Final = (
@@ -51,7 +51,7 @@ def class_and_place(error: BaseException) -> str:
     Omit its message, which may hold a secret.
     """
     frames = frames_from_user(error)
-    if not frames or not is_own_file(frames[0].filename):
+    if not frames or not is_user_source(frames[0].filename):
         return type(error).__name__
     return f"{type(error).__name__} at {Path(frames[0].filename).name}:{frames[0].lineno}"
 

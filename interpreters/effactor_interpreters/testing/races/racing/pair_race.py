@@ -565,7 +565,7 @@ class _PairSearch:
         if not models:
             raise self._mismatch(index, runs[0])
         made = {change for each in alone for change in changes_between(each.before, each.after)}
-        missing = [_own_changes_beyond(model, made) for model in models]
+        missing = [_user_changes_beyond(model, made) for model in models]
         if all(missing):
             text = f"it changed {', '.join(missing[0])} in its test, and not when it was sent again"
             raise self._mismatch(index, runs[0], text)
@@ -707,7 +707,7 @@ class _PairSearch:
         return self._runs.call_in_fork(explain)
 
 
-def _own_changes_beyond(model: RecordedRequest, made: Collection[Change]) -> list[str]:
+def _user_changes_beyond(model: RecordedRequest, made: Collection[Change]) -> list[str]:
     """Describe the changes of the service's own tables that *model* has, and *made* lacks."""
     changes = [each for each in model.operation.changes if not each.is_of_durable_runs]
     # No eager worker performs steps for a request that is sent again. But if that request does

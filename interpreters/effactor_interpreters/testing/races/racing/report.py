@@ -125,12 +125,12 @@ def _what_differs(error: BaseException, failed: Sequence[str], root: Path) -> It
     if error.kind == "error" and raised is not None:
         frame = next(iter(frames_from_user(raised)), None)
         where = ""
-        if frame is not None and is_own_file(frame.filename):
+        if frame is not None and is_user_source(frame.filename):
             where = f" at {_shown_path(Path(frame.filename), root)}:{frame.lineno}: {frame.line}"
         yield _labelled("raised", f"{type(raised).__name__}{where}")
 
 
-def is_own_file(file: str) -> bool:
+def is_user_source(file: str) -> bool:
     """Return whether a file contains user code, as opposed to library code or generated code."""
     return is_user_file(file) and not file.startswith("<")
 
@@ -141,8 +141,8 @@ def frames_from_user(error: BaseException) -> list[FrameSummary]:
     If no frame is in user code, return the whole traceback.
     """
     frames = extract_tb(error.__traceback__)
-    own = [index for index, frame in enumerate(frames) if is_own_file(frame.filename)]
-    return frames[own[-1] if own else 0 :]
+    of_user = [index for index, frame in enumerate(frames) if is_user_source(frame.filename)]
+    return frames[of_user[-1] if of_user else 0 :]
 
 
 def _cause(failure: SimulationFailure, root: Path) -> Iterator[str]:

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
 
-class OwnSetting(NamedTuple):
+class InternalSetting(NamedTuple):
     """Why a setting is refused, and its *harmless* values, which ask for what we do anyway."""
 
     reason: str
@@ -28,38 +28,38 @@ _REBALANCE: Final = "effactor needs eager rebalances that give equal partitions 
 _TIMEOUT: Final = "it follows from KafkaBroker(..., session_timeout=)"
 _REPORTS: Final = "effactor takes each delivery report, and `publish` raises its error"
 
-OWN_SETTINGS: Final = {
-    "allow.auto.create.topics": OwnSetting("KafkaBroker(..., creates=) decides that", _OFF),
-    "auto.commit.enable": OwnSetting(_OFFSETS, _OFF),
-    "auto.offset.reset": OwnSetting(
+INTERNAL_SETTINGS: Final = {
+    "allow.auto.create.topics": InternalSetting("KafkaBroker(..., creates=) decides that", _OFF),
+    "auto.commit.enable": InternalSetting(_OFFSETS, _OFF),
+    "auto.offset.reset": InternalSetting(
         'KafkaBroker(..., start="now") or start="earliest" says where a new group begins',
         ("earliest", "smallest", "beginning"),
     ),
-    "default.topic.config": OwnSetting("its settings belong directly in config"),
-    "delivery.report.only.error": OwnSetting(_REPORTS, _OFF),
-    "delivery.timeout.ms": OwnSetting(_TIMEOUT),
-    "enable.auto.commit": OwnSetting(_OFFSETS, _OFF),
-    "enable.auto.offset.store": OwnSetting(_OFFSETS, _ON),
-    "enable.idempotence": OwnSetting("a retry could repeat or reorder records", _ON),
-    "enable.partition.eof": OwnSetting("only some of effactor's consumers need it"),
-    "error_cb": OwnSetting("effactor raises these errors, or logs them on 'effactor.kafka'"),
-    "group.protocol": OwnSetting(_REBALANCE, ("classic",)),
-    "isolation.level": OwnSetting("aborted events would be counted", ("read_committed",)),
-    "message.timeout.ms": OwnSetting(_TIMEOUT),
-    "metadata.recovery.strategy": OwnSetting("it can make a transaction hang", ("none",)),
-    "on_delivery": OwnSetting(_REPORTS),
-    "partition.assignment.strategy": OwnSetting(_REBALANCE, ("range,roundrobin",)),
-    "transaction.timeout.ms": OwnSetting(_TIMEOUT),
-    "transactional.id": OwnSetting("each producer gets its own, which begins with its group"),
+    "default.topic.config": InternalSetting("its settings belong directly in config"),
+    "delivery.report.only.error": InternalSetting(_REPORTS, _OFF),
+    "delivery.timeout.ms": InternalSetting(_TIMEOUT),
+    "enable.auto.commit": InternalSetting(_OFFSETS, _OFF),
+    "enable.auto.offset.store": InternalSetting(_OFFSETS, _ON),
+    "enable.idempotence": InternalSetting("a retry could repeat or reorder records", _ON),
+    "enable.partition.eof": InternalSetting("only some of effactor's consumers need it"),
+    "error_cb": InternalSetting("effactor raises these errors, or logs them on 'effactor.kafka'"),
+    "group.protocol": InternalSetting(_REBALANCE, ("classic",)),
+    "isolation.level": InternalSetting("aborted events would be counted", ("read_committed",)),
+    "message.timeout.ms": InternalSetting(_TIMEOUT),
+    "metadata.recovery.strategy": InternalSetting("it can make a transaction hang", ("none",)),
+    "on_delivery": InternalSetting(_REPORTS),
+    "partition.assignment.strategy": InternalSetting(_REBALANCE, ("range,roundrobin",)),
+    "transaction.timeout.ms": InternalSetting(_TIMEOUT),
+    "transactional.id": InternalSetting("each producer gets its own, which begins with its group"),
 }
 
 
-def refuse_own_settings(config: Mapping[str, object], start: str | None) -> None:
+def refuse_internal_settings(config: Mapping[str, object], start: str | None) -> None:
     """Raise if *config* has a setting that we could not obey."""
     for name, value in config.items():
         # librdkafka also accepts the settings of topics with this prefix.
         plain_name = name.removeprefix("topic.")
-        setting = OWN_SETTINGS.get(plain_name)
+        setting = INTERNAL_SETTINGS.get(plain_name)
         if setting is None:
             continue
         contradicts_start = plain_name == "auto.offset.reset" and start == "now"
