@@ -278,12 +278,12 @@ def _show(line: object) -> None:
 def main() -> None:
     """Run the command."""
     parser = ArgumentParser(description=__doc__)
-    parser.add_argument("first_secret", type=int)
+    parser.add_argument("first_seed", type=int)
     parser.add_argument("count", type=int)
     parser.add_argument("--keep", type=Path, help="the folder for sources and outputs")
     parser.add_argument("--baseline", action="store_true", help="also paste the baselines")
     arguments = parser.parse_args()
-    seeds = range(arguments.first_secret, arguments.first_secret + arguments.count)
+    seeds = range(arguments.first_seed, arguments.first_seed + arguments.count)
     with TemporaryDirectory() as temporary, new_postgres() as server:
         root = Path(arguments.keep or temporary).resolve()
         root.mkdir(parents=True, exist_ok=True)

@@ -166,7 +166,7 @@ class CallConnection:
     def __init__(self, system: System) -> None:
         self.system: System = system
         self.is_lost: bool = False
-        self.loss_reason: str = "the link between the host and its home has ended"
+        self.loss_reason: str = "the connection between the host and its home has ended"
         self.calls: dict[int, PendingCall] = {}
         self.answers: dict[int, Answer] = {}
         self._pipe: Pipe | None = None  # None until the host has started

@@ -421,7 +421,7 @@ def _interrupt(answer: Answer, envelope: MessageEnvelope, cancellation: CallCanc
 class CellProxy(RemoteCell):
     """Represents an actor that lives in another process, and forwards messages to it."""
 
-    __slots__ = ("_link", "_target")
+    __slots__ = ("_connection", "_target")
 
     def __init__(self, connection: MessageConnection, target: ActorRef[Any]) -> None:
         super().__init__(

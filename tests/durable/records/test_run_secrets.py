@@ -356,6 +356,12 @@ def test_in_a_simulation_the_draws_of_all_runs_follow_from_its_seed() -> None:
 def test_the_repr_of_a_step_hides_the_secret_and_the_encoded_arguments() -> None:
     operation: Any = free_call(print)
     step = DurableStep(
-        "0", "r/a/0", operation, "call print()", {}, secret="secret", encoded="secret"
+        "0",
+        "r/a/0",
+        operation,
+        "call print()",
+        {},
+        secret="secret",
+        encoded="secret",  # noqa: S106
     )
     assert repr(step) == "<DurableStep r/a/0: call print()>"

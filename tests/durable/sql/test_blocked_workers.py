@@ -135,11 +135,11 @@ async def test_blocks_in_steps_bodies_and_log_handlers_only_delay_the_runs(
 
 
 @pytest.mark.campaign
-@pytest.mark.parametrize("first_secret", range(SEED, SEED + scaled(25), TRIALS_AT_ONCE))
+@pytest.mark.parametrize("first_seed", range(SEED, SEED + scaled(25), TRIALS_AT_ONCE))
 async def test_many_more_blocks_only_delay_the_runs(
-    launcher: Launcher, server: PostgresNode, first_secret: int
+    launcher: Launcher, server: PostgresNode, first_seed: int
 ) -> None:
-    seeds = range(first_secret, first_secret + TRIALS_AT_ONCE)
+    seeds = range(first_seed, first_seed + TRIALS_AT_ONCE)
     await side_by_side(check_trial(launcher, server, seed) for seed in seeds)
 
 

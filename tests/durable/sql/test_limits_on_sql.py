@@ -188,7 +188,7 @@ async def ownership_of_waiting_run(durable: Durable) -> Ownership:
 async def perform(durable: Durable, operation: Any, key: str, ownership: Ownership) -> str:
     replica = engine_of(durable).replica
     assert replica is not None
-    step = DurableStep("0", key, operation, "", {}, secret="label-secret")
+    step = DurableStep("0", key, operation, "", {}, secret="label-secret")  # noqa: S106
     return (await replica.engine_steps.perform(step, ownership)).body
 
 

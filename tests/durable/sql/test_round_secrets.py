@@ -130,7 +130,7 @@ def test_a_signal_with_a_damaged_secret_gets_the_spare_secret(
     tables: DirectTables, link: str
 ) -> None:
     fill_inbox(tables, [events("a1")[0]._replace(detail=link)])
-    assert next_round(tables, PreviousRound()).secret == "spare"
+    assert next_round(tables, PreviousRound()).secret == "spare"  # noqa: S105
     assert [secret_in(each) for each in links(tables)] == [SignalSecret("spare", 1)]
 
 

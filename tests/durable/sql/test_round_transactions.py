@@ -140,7 +140,7 @@ def test_a_signal_that_comes_after_the_end_of_its_round_is_stored_with_its_secre
     assert end(tables) == []
     ended = tables.write(rounds.lock("r"))
     assert ended is not None
-    item = NewItem("r", "signal", "wanted", "b", secret="seed b")
+    item = NewItem("r", "signal", "wanted", "b", secret="seed b")  # noqa: S106
     tables.write(rounds.deliver_after_end(item, "b", ended, 6.0))
     assert secrets(tables) == [SignalSecret("seed b", 0 if is_cancelled else 1)]
     assert [each.at for each in tables.write(inbox.read_items("r"))] == [6]

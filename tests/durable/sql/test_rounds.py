@@ -675,7 +675,7 @@ async def test_a_wrong_start_stores_nothing(where: str, start: Any, error: str) 
 
 CALL = ProgramCall("sync", "sync()", "digest", '["",[],{},{}]')
 READ_ONE = PreviousRound(last_read=JournalEvent(1, 1.0, "signal", "wanted"))
-ENDED = rounds.RoundEnd(Ending("succeeded", "", "null"), 1, READ_ONE, spare_secret="spare")
+ENDED = rounds.RoundEnd(Ending("succeeded", "", "null"), 1, READ_ONE, spare_secret="spare")  # noqa: S106
 
 
 def delivery(key: str) -> Any:

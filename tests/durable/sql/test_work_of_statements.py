@@ -268,7 +268,7 @@ def of_requests() -> dict[str, Transaction[Any]]:
         "admit signal": admission.admit(["bulk"], 2),
     }
     for run in "small", "big", "import 5":
-        signal = inbox.NewItem(run, "signal", "job", "1", secret="seed")
+        signal = inbox.NewItem(run, "signal", "job", "1", secret="seed")  # noqa: S106
         transactions |= {
             f"last request of {run}": execute(admitter._READ_LAST_OF_RUNS, [run]),
             f"arrivals of {run}": execute(admitter._READ_ARRIVALS, run, 10**9),
@@ -277,7 +277,7 @@ def of_requests() -> dict[str, Transaction[Any]]:
         }
     transactions["request start of new"] = request_table.request_start("new", CALL, NOW)
     for run in "small", "bulk", "new":
-        signal = inbox.NewItem(run, "signal", "job", "1", secret="seed")
+        signal = inbox.NewItem(run, "signal", "job", "1", secret="seed")  # noqa: S106
         request = request_table.request_round(signal, "key", CALL, NOW)
         transactions[f"request round of {run}"] = request
     return transactions
@@ -288,7 +288,7 @@ def of_run(run: str, values: Values) -> dict[str, Transaction[Any]]:
     ownership = Ownership(run, "ada", 1)
     event = JournalEvent(1, NOW, "step", is_settled=True)
     update = journal.RunUpdate(ownership, 0, [], "[]", [1], 1, [progress_log.Batch(10**9, ["1"])])
-    signal = inbox.NewItem(run, "signal", "job", "1", secret="seed")
+    signal = inbox.NewItem(run, "signal", "job", "1", secret="seed")  # noqa: S106
     request = permits.PermitRequest(Limit(run, 1), run, "ticket", NOW)
     checkpoint = checkpoints.CheckpointRow("0", "new call", "", "", "0", NOW, 1, "")
     transactions: dict[str, Transaction[Any]] = {

@@ -13,7 +13,7 @@ from typing import Any, Final, NamedTuple
 from effactor._internal.quoting import class_of
 from effactor_interpreters.durable.records.events import to_json
 
-SECRET_HEADER: Final = "effactor-seed"  # a stored name, which cannot change
+SECRET_HEADER: Final = "effactor-seed"  # noqa: S105 - a stored name, which cannot change
 # A secret is later inserted into JSON without escaping, so we accept only plain characters.
 _VALUE: Final = re.compile(r"([\w -]+)/([0-9]{1,18})", re.ASCII)
 

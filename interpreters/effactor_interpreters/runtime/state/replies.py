@@ -128,7 +128,7 @@ class Wait(Pause):
         """Return `self` if this is a pending ask without a timeout, for deadlock detection."""
         if self.target is None or self.timer is not None or self.finished:
             return None
-        return cast("Link", self)
+        return cast("WaitEdge", self)
 
     def describe(self) -> str:
         """Describe what the handler is waiting for."""
@@ -314,7 +314,7 @@ def note_worker(reply: Reply, worker: Cell, *, is_handling: bool = True) -> None
     asked: Any = getattr(reply, "asked", reply)  # the simulator wraps the sender's reply object
     # A thread may wait for a future, so a future gets the attribute too.
     if isinstance(asked, (Wait, FiberWait, Future)):
-        cast("Link", asked).worker = worker if is_handling else None
+        cast("WaitEdge", asked).worker = worker if is_handling else None
         worker.system.settled_ask_count += 1  # the cached ends of chains are out of date
 
 
