@@ -14,8 +14,9 @@ Each folder imports only from the folders below it in this list, even for type a
 * `handling`: what runs handlers and `free_call`, including drivers and middleware
 * `lifecycle` and `persistence`: start, supervision, restart, stop, join, shutdown; persistent
   actors and their stores
-* `state`: `Cell` and `System` as data, envelopes, replies, mailboxes, the stash, dead letters, the
-  count of restarts, `World`, `Hosts`, `Part`
+* `backlog`: the stash, timers that a shutdown holds back, cancelled and expired asks
+* `state`: the shared objects, with their behavior: `Cell`, `System`, envelopes, replies, mailboxes,
+  a thread's turn, dead letters, the count of restarts; the interfaces `World`, `Hosts` and `Part`
 * `turns`: the state machine of a cell, asyncio's current task, and the run queue
 
 Only within `state` do modules refer to each other's types in both directions. A feature with state

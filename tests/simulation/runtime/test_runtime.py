@@ -23,7 +23,7 @@ from simulation.runtime.play import Play
 
 from effactor import MemoryMailbox
 from effactor.interpreters import Simulation, explore, replay, simulate
-from effactor_interpreters.runtime.state.mailbox import BlockedSender
+from effactor_interpreters.runtime.state.blocked_senders import BlockedSender
 
 SCHEDULES = scaled(20)  # two workloads
 MORE: dict[Scenario, int] = {

@@ -25,9 +25,10 @@ from effactor_interpreters.runtime.asking.subtasks import mark_start
 from effactor_interpreters.runtime.lifecycle.idle_and_self_stop import policy_of
 from effactor_interpreters.runtime.lifecycle.join import join
 from effactor_interpreters.runtime.lifecycle.start_and_stop import close, mark_stopped, new_instance
+from effactor_interpreters.runtime.state.closed_mailbox import why_stopped
 from effactor_interpreters.runtime.state.configuration import Configuration
 from effactor_interpreters.runtime.state.envelope import Question
-from effactor_interpreters.runtime.state.mailbox import inbox_at_server, why_stopped
+from effactor_interpreters.runtime.state.mailbox import inbox_at_server
 from effactor_interpreters.runtime.state.replies import START_OF, new_reply, outcome
 from effactor_interpreters.runtime.state.system_messages import START, stop_of_interrupted_spawn
 from effactor_interpreters.runtime.threads.dispatchers import dispatchers_of

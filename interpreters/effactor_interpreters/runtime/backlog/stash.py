@@ -10,6 +10,8 @@ from collections import deque
 from typing import TYPE_CHECKING, Any, Final, cast
 
 from effactor.actors._stash_and_become import Stash, UnstashAll
+from effactor_interpreters.runtime.backlog.stale_asks import start_expiry_timer
+from effactor_interpreters.runtime.backlog.timer_pause import on_work_waiting
 from effactor_interpreters.runtime.state.envelope import (
     MessageEnvelope,
     is_from_cancelled_timer,
@@ -17,15 +19,10 @@ from effactor_interpreters.runtime.state.envelope import (
     unpack_item,
 )
 from effactor_interpreters.runtime.state.handler_outcomes import NO_MESSAGE, STASHED
-from effactor_interpreters.runtime.state.mailbox import (
-    MessageQueue,
-    inbox_at_server,
-    start_expiry_timer,
-)
+from effactor_interpreters.runtime.state.mailbox import MessageQueue, inbox_at_server
 from effactor_interpreters.runtime.state.replies import note_worker
 from effactor_interpreters.runtime.state.runs import actor_of
 from effactor_interpreters.runtime.state.system_messages import SystemMessage
-from effactor_interpreters.runtime.state.timer_pause import on_work_waiting
 
 if TYPE_CHECKING:
     from collections.abc import Callable

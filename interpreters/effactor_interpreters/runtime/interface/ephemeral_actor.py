@@ -9,7 +9,7 @@ from effactor_interpreters.runtime.actors.spawning import create, start_cell
 from effactor_interpreters.runtime.asking.reply_consumers import ask_stream, call_on_system_thread
 from effactor_interpreters.runtime.lifecycle.join import join, when_stopped
 from effactor_interpreters.runtime.lifecycle.start_and_stop import stop_cell
-from effactor_interpreters.runtime.state.mailbox import stopped_error
+from effactor_interpreters.runtime.state.closed_mailbox import stopped_error
 from effactor_interpreters.runtime.state.replies import START_OF, Wait, outcome, reject, settle
 from effactor_interpreters.runtime.system.actor_system import system_of
 

@@ -21,6 +21,7 @@ from effactor._internal.quoting import quoted
 from effactor.actors._actor import Actor
 from effactor.actors._stash_and_become import stash
 from effactor.events import Restarted
+from effactor_interpreters.runtime.backlog.stash import take_user_messages, unstash_all
 from effactor_interpreters.runtime.lifecycle import start_and_stop
 from effactor_interpreters.runtime.lifecycle.start_and_stop import (
     begin_last_hooks,
@@ -43,7 +44,6 @@ from effactor_interpreters.runtime.state.envelope import (
     unwrap_message,
 )
 from effactor_interpreters.runtime.state.handler_outcomes import error_for_sender, is_fatal
-from effactor_interpreters.runtime.state.stash import take_user_messages, unstash_all
 from effactor_interpreters.runtime.state.system_messages import Restart
 
 if TYPE_CHECKING:

@@ -53,6 +53,7 @@ from effactor._internal.arguments import to_seconds
 from effactor.actors._supervision import When, check_shutdown_mode
 from effactor.topics._consumer_group import backlog_fits
 from effactor_interpreters.fibers.frames import innermost_waits
+from effactor_interpreters.runtime.backlog.timer_pause import TimerPause
 from effactor_interpreters.runtime.lifecycle.cancelled_handlers import force_stop
 from effactor_interpreters.runtime.lifecycle.finishing_runs import (
     FinishingRuns,
@@ -68,7 +69,6 @@ from effactor_interpreters.runtime.state.cell import is_busy
 from effactor_interpreters.runtime.state.parts import Part
 from effactor_interpreters.runtime.state.replies import Callback, ProgramWait
 from effactor_interpreters.runtime.state.system_messages import EndWork, StopRequest
-from effactor_interpreters.runtime.state.timer_pause import TimerPause
 from effactor_interpreters.runtime.turns.current_task import current_tasks
 from effactor_interpreters.runtime.turns.turn import STOPPED, Driver
 

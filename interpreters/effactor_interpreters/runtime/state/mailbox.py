@@ -1,4 +1,4 @@
-"""Mailboxes: `MessageQueue` for an actor with settings, `ClosedMailbox` for a stopping actor.
+"""`MessageQueue`: the mailbox of an actor with settings.
 
 A full mailbox rejects a message, drops a message, or makes the sender wait. Cancelled and expired
 asks are removed from it.
@@ -36,15 +36,17 @@ from __future__ import annotations
 from asyncio import isfuture
 from collections import deque
 from contextlib import suppress
-from dataclasses import dataclass
 from functools import partial
 from itertools import islice
 from threading import Lock, RLock, get_ident
 from typing import TYPE_CHECKING, Any, Final, TypeAlias, TypeVar, cast, final
 
 from effactor._internal.quoting import quoted
-from effactor.actors._errors import ActorStopped, MailboxFull, MessageDropped
+from effactor.actors._errors import MailboxFull, MessageDropped
 from effactor.actors._mailbox_order_and_overflow import FifoInbox, Full, Inbox
+from effactor_interpreters.runtime.state.barriers import Barriers
+from effactor_interpreters.runtime.state.blocked_senders import BlockedSender, BlockedSenders
+from effactor_interpreters.runtime.state.closed_mailbox import stopped_error
 from effactor_interpreters.runtime.state.dead_letters import (
     UNDELIVERED,
     Refusal,
@@ -67,9 +69,8 @@ from effactor_interpreters.runtime.state.system_messages import (
     BetweenMessages,
     StopRequest,
     SystemMessage,
-    describe_stop_request,
 )
-from effactor_interpreters.runtime.turns.turn import IDLE, STOPPED
+from effactor_interpreters.runtime.turns.turn import IDLE
 
 if TYPE_CHECKING:
     from asyncio import Future
@@ -78,6 +79,7 @@ if TYPE_CHECKING:
 
     from effactor.actors._mailbox_order_and_overflow import PriorityInbox, Queued
     from effactor_interpreters.runtime.state.cell import Cell
+    from effactor_interpreters.runtime.state.closed_mailbox import ClosedMailbox
     from effactor_interpreters.runtime.state.configuration import Configuration
     from effactor_interpreters.runtime.state.replies import Reply, Waiting
     from effactor_interpreters.runtime.state.thread_run import ThreadRun
@@ -102,129 +104,6 @@ _SWEEP_BUDGET: Final = 32
 """Limits the cost of scanning a full inbox for cancelled messages. On average, we examine this many
 waiting messages for each new message that does not fit.
 """
-
-
-# -------------------------------------------- senders that wait for room
-
-_MIN_LENGTH_TO_PRUNE: Final = 64
-
-
-@final
-@dataclass(eq=False, repr=False, slots=True)
-class BlockedSender:
-    """A sender that is waiting for room in a full mailbox, with its message."""
-
-    envelope: MessageEnvelope
-    # Completed once the message is in the inbox. None for an ask, which waits for its reply anyway.
-    room: Reply | None
-
-    def has_left(self) -> bool:
-        """Return whether the sender has stopped waiting, for example after a timeout."""
-        awaited = self.envelope.reply if self.room is None else self.room
-        return awaited is None or awaited.done()
-
-
-@final
-class BlockedSenders(deque[BlockedSender]):
-    """The senders that are waiting for room, in order of arrival.
-
-    This subclasses `deque` so that the emptiness check, which runs for every message, is fast C
-    code.
-    """
-
-    __slots__ = ("_length_to_prune",)
-
-    def __init__(self) -> None:
-        super().__init__()
-        self._length_to_prune = _MIN_LENGTH_TO_PRUNE
-
-    def prune(self) -> list[BlockedSender]:
-        """Remove and return the senders that have stopped waiting, so that they do not pile up.
-
-        We scan only when the length has doubled, so the amortized cost per sender is constant.
-        """
-        if len(self) < self._length_to_prune:
-            return []
-        senders = self.take_all()
-        departed: list[BlockedSender] = []
-        for sender in senders:
-            if sender.has_left():
-                departed.append(sender)
-            else:
-                self.append(sender)
-        self._length_to_prune = max(_MIN_LENGTH_TO_PRUNE, 2 * len(self))
-        return departed
-
-    def take_all(self) -> list[BlockedSender]:
-        """Remove and return all senders."""
-        senders = list(self)
-        self.clear()
-        return senders
-
-
-# -------------------------------------------- system messages that wait for earlier messages
-
-
-@final
-@dataclass(eq=False, repr=False, slots=True)
-class Barrier:
-    """A system message that is held back until all earlier messages have left the inbox."""
-
-    item: object
-    earlier: int  # how many earlier messages still wait
-    # The messages that arrived after the barrier, keyed by `id()` because they might be unhashable.
-    later: dict[int, object]
-
-
-@final
-class Barriers(list[Barrier]):
-    """The system messages that are waiting for earlier messages to leave the inbox, oldest first.
-
-    An inbox may return its messages in any order, so a barrier cannot just hold a position. Instead
-    it counts down as earlier messages leave, and remembers later messages so as not to count them.
-
-    This subclasses `list` so that the emptiness check, which runs for every message, is fast C
-    code.
-    """
-
-    __slots__ = ()
-
-    def add(self, item: object, earlier: int) -> None:
-        """Hold *item* back. *earlier* is the number of messages that must leave the inbox first."""
-        self.append(Barrier(item, earlier, {}))
-
-    def on_message_added(self, message: object) -> None:
-        """Record that *message* arrived after the existing barriers, so they do not wait for it."""
-        for barrier in self:
-            # The message is kept, so that no other object gets its `id`.
-            barrier.later[id(message)] = message
-
-    def on_message_removed(self, message: object) -> None:
-        """Record that a message has left the inbox, because it was taken, dropped or cancelled."""
-        for barrier in self:
-            if id(message) in barrier.later:
-                del barrier.later[id(message)]
-            else:
-                barrier.earlier -= 1
-
-    def take_due(self) -> list[object]:
-        """Remove and return, in order, the items that have no earlier messages left to wait for."""
-        due: list[object] = []
-        for barrier in self:
-            if barrier.earlier > 0:
-                break
-            due.append(barrier.item)
-        del self[: len(due)]
-        return due
-
-    def take_all(self) -> list[object]:
-        """Remove and return all items."""
-        items = [barrier.item for barrier in self]
-        self.clear()
-        return items
-
-
-# -------------------------------------------- the mailbox
 
 
 @final
@@ -944,126 +823,3 @@ def inbox_at_server(cell: Cell) -> Inbox | None:
     if inbox is not None and inbox.is_elsewhere:
         return inbox
     return None
-
-
-# -------------------------------------------- cancelled and expired asks
-
-_ITEMS_FOR_EACH_CANCELLED: Final = 32
-"""We purge a mailbox when its ratio of items to cancelled asks drops to this number. A purge scans
-the whole mailbox, so this threshold keeps the average cost per cancellation constant.
-"""
-
-
-def on_ask_cancelled(cell: Cell) -> None:
-    """Count a cancelled ask, and purge the mailbox of cancelled asks if there are many.
-
-    Normally the actor just skips cancelled asks as it reaches them. But if the actor is stuck, they
-    would pile up in memory.
-    """
-    cell = cell.front
-    configuration = cell.configuration
-    activation = None if configuration is None else configuration.activation
-    if activation is not None:
-        cell = activation.cell  # the virtual actor may have restarted since the ask was sent
-    extras = cell.extras
-    extras.cancelled_asks += 1
-    mailbox = cast("CellMailbox | None", cell.mailbox)
-    waiting = len(extras.stashed)
-    if mailbox is not None:
-        waiting += len(mailbox)
-    if activation is not None:
-        waiting += activation.pending_count
-    if extras.cancelled_asks * _ITEMS_FOR_EACH_CANCELLED < waiting:
-        return
-
-    extras.cancelled_asks = 0
-    if activation is not None:
-        activation.forget_cancelled_asks()
-    extras.stashed = [item for item in extras.stashed if not _is_cancelled(item)]
-    if type(mailbox) is deque:
-        _remove_cancelled(mailbox)
-    elif type(mailbox) is MessageQueue:
-        mailbox.close_run()
-        _remove_cancelled(mailbox.items)
-        mailbox.forget_cancelled_asks()
-
-
-def _remove_cancelled(items: deque[object]) -> None:
-    remaining = [item for item in items if not _is_cancelled(item)]
-    if len(remaining) < len(items):
-        items.clear()  # modify in place, because refs and the handler loop hold this deque
-        items.extend(remaining)
-
-
-def _is_cancelled(item: object) -> bool:
-    message, reply = unpack_item(item)
-    return reply is not None and not isinstance(message, SystemMessage) and reply.done()
-
-
-def start_expiry_timer(envelope: MessageEnvelope, reply: Reply) -> None:
-    """Start a timer that fails a queued ask when its time to live ends.
-
-    A tell needs no timer, because nobody waits for it. The actor skips an expired tell when it
-    reaches it: see `MessageEnvelope.reason_to_skip`.
-    """
-    time_to_live = envelope.time_to_live
-    if time_to_live is None or envelope.has_expiry_timer or reply.done():
-        return
-    cell = envelope.cell
-
-    def expire() -> None:
-        envelope.has_expiry_timer = False
-        # The ask must not expire if its handler is running or has already replied.
-        still_waits = envelope.reply is not None and not envelope.is_being_handled
-        if still_waits and not reply.done():
-            refuse(cell, envelope.message, reply, Refusal(envelope.expired_error()), envelope)
-            cell.system.world.on_ask_cancelled(cell)
-
-    envelope.has_expiry_timer = True
-    seconds_left = max(0.0, envelope.sent + time_to_live - cell.clock())
-    what = f"time to live of {type(envelope.message).__name__} to {cell.ref.path}"
-    timer = cell.system.world.call_later(seconds_left, expire, what)
-    when_settled(reply, timer.cancel)
-
-
-# -------------------------------------------- the mailbox of an actor that stops
-
-
-@final
-@dataclass(eq=False, repr=False, slots=True)
-class ClosedMailbox:
-    """The mailbox of a stopping or stopped actor. It rejects every item."""
-
-    cell: Cell
-    reason: str  # why the actor stopped
-    at: float  # the time at which the mailbox was closed, from `World.clock`
-
-    def append(self, item: object) -> None:
-        """Reject *item* instead of queueing it, because the actor is stopping."""
-        self.cell.refuse(item)
-
-    appendleft = append
-
-    def __len__(self) -> int:
-        return 0
-
-
-def why_stopped(cell: Cell) -> str:
-    """Describe when and why the actor stopped."""
-    system = cell.system
-    reason = cell.ended
-    if not reason:
-        # Fall back to a generic reason. The cell has no reason yet if its stop request is still
-        # queued, or if a shutdown has ended the actor's handlers but not yet stopped the actor.
-        by = f"the shutdown of /{system.name}" if system.closing else ""
-        reason = describe_stop_request(by)
-    mailbox = cell.mailbox
-    if cell.state != STOPPED or type(mailbox) is not ClosedMailbox:
-        return f"is stopping ({reason})"
-    ago = system.world.clock() - mailbox.at
-    return f"stopped {ago:.1f} s ago ({reason})"
-
-
-def stopped_error(cell: Cell, message: object) -> ActorStopped:
-    """Build the error for an ask to an actor that is stopping or has stopped."""
-    return ActorStopped(cell.full_path, message, why_stopped(cell))

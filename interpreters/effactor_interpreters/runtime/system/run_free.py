@@ -21,8 +21,8 @@ from effactor_interpreters.runtime.lifecycle.finishing_runs import FinishingRuns
 from effactor_interpreters.runtime.lifecycle.join import call_when_stopped
 from effactor_interpreters.runtime.lifecycle.shutdown import shutdown_of
 from effactor_interpreters.runtime.lifecycle.shutdown_gate import check_accepts_outside_work
+from effactor_interpreters.runtime.state.closed_mailbox import why_stopped
 from effactor_interpreters.runtime.state.loop_checks import check_on_loop
-from effactor_interpreters.runtime.state.mailbox import why_stopped
 from effactor_interpreters.runtime.state.runs import ProgramRun, end_of, result_for_caller
 from effactor_interpreters.runtime.turns.turn import STOPPED
 

@@ -31,6 +31,7 @@ from effactor._steps.work import unstored_work
 from effactor.actors._errors import ActorStopped, MailboxFull
 from effactor_interpreters.runtime.asking.ask import ask_nowait
 from effactor_interpreters.runtime.asking.asker import ask_seconds
+from effactor_interpreters.runtime.state.closed_mailbox import why_stopped
 from effactor_interpreters.runtime.state.dead_letters import NOBODY, UNDELIVERED
 from effactor_interpreters.runtime.state.envelope import (
     ACTS_FOR,
@@ -39,7 +40,6 @@ from effactor_interpreters.runtime.state.envelope import (
 )
 from effactor_interpreters.runtime.state.held_sends import HELD_SENDS, try_hold
 from effactor_interpreters.runtime.state.loop_checks import check_not_forked
-from effactor_interpreters.runtime.state.mailbox import why_stopped
 from effactor_interpreters.runtime.state.replies import outcome
 from effactor_interpreters.runtime.state.runs import acting_as
 from effactor_interpreters.runtime.state.thread_run import could_be_in_run
