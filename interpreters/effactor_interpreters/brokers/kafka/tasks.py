@@ -8,15 +8,17 @@
 from __future__ import annotations
 
 import asyncio
-from concurrent.futures import Future, wait
+from concurrent.futures import Future
 from contextlib import suppress
 from contextvars import Context
+from functools import partial
 from threading import Thread
 from time import monotonic
 from typing import TYPE_CHECKING, Any, Final, TypeVar, TypeVarTuple, final
 
 from effactor_interpreters.brokers.kafka.clients import POLL_TIMEOUT
 from effactor_interpreters.brokers.kafka.errors import log
+from effactor_interpreters.thread_basics import run_and_settle, wait_for_loop
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Coroutine
@@ -124,23 +126,16 @@ class ConnectionTasks:
         result: Future[T] = Future()
         with suppress(RuntimeError):  # raised if the event loop is closed
             result = asyncio.run_coroutine_threadsafe(work, self._loop)
-        while not self._loop.is_closed():
-            if wait([result], POLL_TIMEOUT).done:
-                return result.result()
-            while_waiting()
+        is_open = not self._loop.is_closed()
+        if is_open and wait_for_loop(result, self._loop, POLL_TIMEOUT, while_waiting):
+            return result.result()
         work.close()
         raise RuntimeError("the event loop is closed")
 
     def _start_thread(self, function: Callable[[], T]) -> tuple[Thread, Future[T]]:
         result: Future[T] = Future()
         result.set_running_or_notify_cancel()
-
-        def run() -> None:
-            try:
-                result.set_result(function())
-            except BaseException as error:
-                result.set_exception(error)
-
+        run = partial(run_and_settle, result, function)
         thread = Thread(target=run, name=f"effactor: {self._errors.server}", daemon=True)
         thread.start()
         return thread, result

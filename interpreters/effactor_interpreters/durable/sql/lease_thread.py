@@ -36,6 +36,7 @@ from effactor_interpreters.durable.performing.performer import LOG
 from effactor_interpreters.storage.django_databases import where_to_set_option
 from effactor_interpreters.storage.postgres.database import ServerIsFull
 from effactor_interpreters.storage.transactions import execute
+from effactor_interpreters.thread_basics import start_thread_with_loop
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine
@@ -96,10 +97,8 @@ class LeaseThread:
         """
         self._worker_loop = asyncio.get_running_loop()
         self._worker_thread = threading.get_ident()
-        self._loop = asyncio.new_event_loop()
-        threading.Thread(
-            target=self._main, args=(self._loop, on_hang), name=THREAD_NAME, daemon=True
-        ).start()
+        loop = self._loop = asyncio.new_event_loop()
+        start_thread_with_loop(THREAD_NAME, partial(self._serve, on_hang), lambda: loop)
         ping = partial(execute, "SELECT 1")
         connect = partial(self._database.write_on, self._pool, ping, is_one_statement=True)
         try:
@@ -147,14 +146,6 @@ class LeaseThread:
         if self._loop is not None:
             _call_soon_on(self._worker_loop, callback)
 
-    def _main(self, loop: asyncio.AbstractEventLoop, on_hang: Callable[[], None]) -> None:
-        # Not `asyncio.Runner`, which starts one more thread to close. That fails if the process is
-        # exiting: https://github.com/python/cpython/issues/113964
-        try:
-            loop.run_until_complete(self._serve(on_hang))
-        finally:
-            loop.close()
-
     async def _serve(self, on_hang: Callable[[], None]) -> None:
         self.spawn(self._watch(on_hang))
         await self._is_stopped.wait()
@@ -163,7 +154,6 @@ class LeaseThread:
             for task in tasks:
                 task.cancel()
             await asyncio.wait(tasks)
-        await asyncio.sleep(0)  # a transport closes its socket in the next iteration
 
     async def _watch(self, on_hang: Callable[[], None]) -> None:
         """Send the worker's loop one callback at a time, and count the checks until it has run."""

@@ -30,6 +30,7 @@ from effactor_interpreters.storage.errors import StoreFailed
 from effactor_interpreters.storage.loop_time import LoopTimeout
 from effactor_interpreters.storage.postgres.database import ServerIsFull
 from effactor_interpreters.storage.sqlite.database import SqliteDatabase
+from effactor_interpreters.thread_basics import start_thread_with_loop
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -66,7 +67,7 @@ class RenewalThread:
         with self._lock, suppress(RuntimeError):
             self._longest_blocks[lease] = longest_block
             if not self._is_running:
-                threading.Thread(target=self._main, name=THREAD_NAME, daemon=True).start()
+                start_thread_with_loop(THREAD_NAME, self._keep_renewing, asyncio.new_event_loop)
                 self._is_running = True
 
     def remove(self, lease: LeaseTerms) -> None:
@@ -77,14 +78,6 @@ class RenewalThread:
         self._loop_ran_at = time.monotonic()
 
     # ------------------------------------------------------------ called in the thread
-
-    def _main(self) -> None:
-        loop = asyncio.new_event_loop()
-        try:
-            loop.run_until_complete(self._keep_renewing())
-            loop.run_until_complete(asyncio.sleep(0))  # lets a closed transport close its socket
-        finally:
-            loop.close()
 
     async def _keep_renewing(self) -> None:
         async with AsyncExitStack() as at_end:

@@ -25,7 +25,7 @@ from effactor_interpreters.runtime.asking.deadlocks import fail_with_deadlock, w
 from effactor_interpreters.runtime.handling.task_calls import TaskCall
 from effactor_interpreters.runtime.state.parts import Part
 from effactor_interpreters.runtime.state.replies import ROOM_OF, ProgramWait
-from effactor_interpreters.runtime.threads.daemon_threads import run_job
+from effactor_interpreters.runtime.threads.daemon_threads import run_jobs
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -34,14 +34,14 @@ if TYPE_CHECKING:
 
 _INTERVAL: Final = 0.5  # seconds between two searches for a cycle
 
-_RUN_OF_PYTHON: Final = getattr(getattr(thread, "_WorkItem", None), "run", run_job).__code__
+_RUN_OF_PYTHON: Final = getattr(getattr(thread, "_WorkItem", None), "run", run_jobs).__code__
 
 
 def job_of_this_thread() -> Future[Any] | None:
     """Return the future of the executor's job that the calling thread runs, if it runs one."""
     for frame, _line in walk_stack(sys._getframe()):
-        if frame.f_code is run_job.__code__:
-            return frame.f_locals.get("future")
+        if frame.f_code is run_jobs.__code__:
+            return getattr(frame.f_locals.get("job"), "future", None)
         if frame.f_code is _RUN_OF_PYTHON:
             return getattr(frame.f_locals.get("self"), "future", None)
     return None

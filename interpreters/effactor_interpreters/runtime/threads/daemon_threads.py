@@ -20,6 +20,7 @@ from threading import Thread
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, ParamSpec, TypeVar, final, override
 
 from effactor._internal.shown_errors import get_logger
+from effactor_interpreters.thread_basics import run_and_settle
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -57,7 +58,7 @@ class DaemonThreads(Executor):
             RuntimeError: If the operating system or Python refuses.
         """
         # Use an empty context, because the thread could inherit the caller's variables.
-        work = partial(Context().run, _work, self._jobs, self._unfinished)
+        work = partial(Context().run, run_jobs, self._jobs, self._unfinished)
         thread = Thread(target=work, name=self._name, daemon=True)
         thread.start()
         self._threads.append(thread)
@@ -95,27 +96,14 @@ class DaemonThreads(Executor):
                 thread.join()
 
 
-def _work(jobs: SimpleQueue[_Job | None], unfinished: set[Future[Any]]) -> None:
+def run_jobs(jobs: SimpleQueue[_Job | None], unfinished: set[Future[Any]]) -> None:
+    """Run jobs until the end. `awaited_threads.py` reads the variable `job` of this frame."""
     while (job := jobs.get()) is not None:
-        run_job(job, unfinished)
-        del job  # an idle thread must not keep the last message and its reply alive
-    jobs.put(None)  # for the next thread
-
-
-def run_job(job: _Job, unfinished: set[Future[Any]]) -> None:
-    """Run one job. `awaited_threads.py` reads the variable `future` of this frame."""
-    future = job.future
-    if not future.set_running_or_notify_cancel():
-        unfinished.remove(future)
-        return
-    try:
-        try:
-            result = job.function()
-        finally:
+        if job.future.set_running_or_notify_cancel():
             # Count as free before anybody learns the outcome, or the next job would get a new
             # thread.
-            unfinished.remove(future)
-    except BaseException as error:
-        future.set_exception(error)
-    else:
-        future.set_result(result)
+            run_and_settle(job.future, job.function, before_settling=unfinished.remove)
+        else:
+            unfinished.remove(job.future)
+        del job  # an idle thread must not keep the last message and its reply alive
+    jobs.put(None)  # for the next thread

@@ -16,7 +16,6 @@ import threading
 import weakref
 from collections.abc import Callable
 from concurrent.futures import Executor, Future
-from contextlib import suppress
 from contextvars import Context
 from functools import partial
 from queue import Empty, SimpleQueue
@@ -26,6 +25,7 @@ from effactor._internal.shown_errors import get_logger
 from effactor.programs._exits import Died, Succeeded
 from effactor_interpreters.runtime.threads.interruptions import InterruptionCheck
 from effactor_interpreters.storage.forks import never_finalize, watch_forks
+from effactor_interpreters.thread_basics import is_dropped, run_and_settle, wait_for_loop
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable
@@ -37,6 +37,8 @@ _LOG: Final = get_logger("effactor.actor")
 
 _SECONDS_BETWEEN_LOOKS: Final = 1.0
 """How often a caller checks that the loop is open. A loop that closes drops its tasks silently."""
+
+_DROPPED: Final = "the event loop has closed before it has finished this call"
 
 
 def simulated_loop() -> asyncio.AbstractEventLoop | None:
@@ -73,7 +75,7 @@ class CallerThread(Executor):
     @override
     def submit(self, fn: Callable[P, A], /, *args: P.args, **kwargs: P.kwargs) -> Future[A]:
         future: Future[A] = Future()
-        self._jobs.put(partial(_settle, future, partial(fn, *args, **kwargs)))
+        self._jobs.put(partial(_run_job, future, partial(fn, *args, **kwargs)))
         return future
 
     def work_until(
@@ -90,7 +92,8 @@ class CallerThread(Executor):
         patience = None if is_in_simulation() else _SECONDS_BETWEEN_LOOKS
         while (job := self._next_job(patience, when_idle=check)) is not None:
             job()
-            _check_can_end(end, loop)
+            if is_dropped(end, loop):
+                raise RuntimeError(_DROPPED)
 
     def _next_job(
         self, timeout: float | None, when_idle: Callable[[], None]
@@ -105,26 +108,13 @@ def block_until_done(
     end: Future[Any], loop: asyncio.AbstractEventLoop, check: InterruptionCheck
 ) -> None:
     """Wait as `CallerThread.work_until` does, for a real thread that has no jobs."""
-    while True:
-        with suppress(TimeoutError):
-            end.exception(_SECONDS_BETWEEN_LOOKS)
-            return
-        _check_can_end(end, loop)
-        check()
+    if not wait_for_loop(end, loop, _SECONDS_BETWEEN_LOOKS, check):
+        raise RuntimeError(_DROPPED)
 
 
-def _check_can_end(end: Future[Any], loop: asyncio.AbstractEventLoop) -> None:
-    if loop.is_closed() and not end.done():
-        raise RuntimeError("the event loop has closed before it has finished this call")
-
-
-def _settle(future: Future[A], function: Callable[[], A]) -> None:
-    if not future.set_running_or_notify_cancel():
-        return
-    try:
-        future.set_result(function())
-    except Exception as error:
-        future.set_exception(error)
+def _run_job(future: Future[A], function: Callable[[], A]) -> None:
+    if future.set_running_or_notify_cancel():
+        run_and_settle(future, function, catching=Exception)  # Ctrl-C is meant for the caller
 
 
 @final
