@@ -102,7 +102,7 @@ async def spawn_child(actor: Actor[Any]) -> ActorRef[Any]:
 
 
 def other_of(actor: Actor[Any]) -> ActorRef[Any]:
-    """Return a ref that leads over the connection. One in a closure would bypass a simulated connection."""
+    """Return a ref that leads over the connection. In a closure, it bypasses a simulated one."""
     cell = system_of(actor.context.system).at("/other")
     assert cell is not None
     return cell.ref

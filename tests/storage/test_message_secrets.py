@@ -22,7 +22,7 @@ def test_the_ids_are_a_stored_format() -> None:
 def test_each_part_changes_the_id_and_the_secret() -> None:
     sources = [
         IDS,
-        IDS._replace(secret="other"),  # noqa: S106
+        IDS._replace(message_secret="other"),  # noqa: S106
         IDS._replace(handler="/\ud800"),
         IDS._replace(target="tell /other"),
         IDS._replace(count_before=1),

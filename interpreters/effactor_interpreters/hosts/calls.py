@@ -272,7 +272,7 @@ class CallConnection:
         return True
 
     def end(self) -> None:
-        """Mark the connection as lost, fail all outgoing calls, and interrupt all incoming calls."""
+        """Mark the connection as lost, fail all outgoing calls, and interrupt incoming ones."""
         self.is_lost = True
         while self.calls:
             oldest = next(iter(self.calls))

@@ -87,7 +87,7 @@ class ProgramCall(NamedTuple):
         return self.is_comparable and not self.has_digest(digest)
 
     def with_secret(self, secret: str) -> ProgramCall:
-        """Return a copy with *secret* filled in. The call must have been encoded with an empty secret.
+        """Return a copy with *secret* filled in. The call must be encoded with an empty one.
 
         The arguments are not decoded, because this process may lack their classes.
         """

@@ -68,7 +68,7 @@ def _secret_under_same_id(secret: str, occasion: str) -> str:
 
 
 def secret_of_child(parent_secret: str, key: str, child: str) -> str:
-    """Derive the secret of the run *child*, which the step with the idempotency key *key* starts."""
+    """Derive the secret of the run *child*, which the step with this idempotency *key* starts."""
     label = _hash(key).hex()[:_LABEL_DIGITS]
     # After a restore, the same step may start another child, which must not repeat any UUID.
     return f"{label}-{derived(parent_secret, f'secret of child {key} {child}').hex()}"

@@ -49,7 +49,7 @@ class DerivedIds(NamedTuple):
         count_before: How many sends for *target* this call of the handler has made before.
     """
 
-    secret: str
+    message_secret: str
     handler: str
     target: str
     count_before: int
