@@ -361,7 +361,7 @@ def test_the_repr_of_a_step_hides_the_secret_and_the_encoded_arguments() -> None
         operation,
         "call print()",
         {},
-        secret="secret",
-        encoded="secret",  # noqa: S106
+        secret="secret",  # noqa: S106
+        encoded="secret",
     )
     assert repr(step) == "<DurableStep r/a/0: call print()>"
