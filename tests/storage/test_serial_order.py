@@ -43,7 +43,6 @@ USES: Final = [
     "actor_record Kind.FIND_TIMER",
     "admitter Kind.READ_ARRIVALS",
     "admitter Kind.READ_REQUESTS",
-    "track_delivery self._kind_of_writes",
     "driver Kind.APPEND_TO_JOURNAL",
     "driver Kind.END_RUN",
     "engine Kind.START_RUN",
@@ -53,6 +52,7 @@ USES: Final = [
     "replica Kind.START_RUN",
     "store Kind.SAVE_ACTOR",
     "store Kind.TAKE_ACTOR",
+    "track_delivery self._kind_of_writes",
 ]
 """Each place that makes a `Shareable`: its module, and its kind."""
 # The tables are named in the first column without their prefix, which would get a schema.
