@@ -23,7 +23,7 @@ from benchmarks.on_postgres import Server, support
 from effactor import ActorSystem, Do, free_call, program
 from effactor.durable import Durable
 from effactor_interpreters.durable.interpreter import sql_engine_of
-from effactor_interpreters.storage.postgres import database as postgres
+from effactor_interpreters.storage.postgres import driver
 
 TOPIC = "run_pages"
 
@@ -86,7 +86,7 @@ async def _slowest_view(
     async with ActorSystem() as system:
         durable = Durable(system, where, [])
         database = sql_engine_of(TOPIC, durable).database
-        with patch.object(postgres, "STATEMENT_TIMEOUT", 600):
+        with patch.object(driver, "STATEMENT_TIMEOUT", 600):
             await database.write(partial(sample.add_copies, effort.size(RUNS, tiny=200)))
         after_filling()
         async with clients.mounted(durable) as web:

@@ -40,7 +40,7 @@ from waiting import TIMEOUT, block_until
 
 from effactor import ActorSystem, virtual
 from effactor.durable import DurableClient
-from effactor_interpreters.storage.postgres.database import STATEMENT_TIMEOUT
+from effactor_interpreters.storage.postgres.driver import STATEMENT_TIMEOUT
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator

@@ -40,7 +40,7 @@ from effactor_interpreters.runtime.persistence import leases, renewal_thread
 from effactor_interpreters.runtime.persistence.renewal_thread import THREAD_NAME
 from effactor_interpreters.storage import actor_leases
 from effactor_interpreters.storage.database import CommitUnknown
-from effactor_interpreters.storage.postgres import database as postgres
+from effactor_interpreters.storage.postgres import driver
 from effactor_interpreters.storage.postgres import hints as postgres_hints
 from effactor_interpreters.storage.store import ActorCommit, StoredName
 
@@ -287,7 +287,7 @@ async def test_a_self_ask_is_a_deadlock_even_if_its_lease_needed_a_new_connectio
 async def test_renewals_continue_after_their_connection_was_silently_dropped(
     postgres_url: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(postgres, "STATEMENT_TIMEOUT", 1000)
+    monkeypatch.setattr(driver, "STATEMENT_TIMEOUT", 1000)
     network = FaultyNetwork(postgres_url)
     async with (
         network.open() as url,
@@ -350,7 +350,7 @@ async def test_on_a_full_server_the_renewals_use_the_pool(postgres_server: Postg
 async def test_a_commit_in_one_statement_whose_answer_never_comes_may_have_been_stored(
     postgres_url: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(postgres, "STATEMENT_TIMEOUT", 2)
+    monkeypatch.setattr(driver, "STATEMENT_TIMEOUT", 2)
     network = FaultyNetwork(postgres_url)
     options = SendOptions(id="one")
     async with network.open() as url, replicas(1, url) as [system]:

@@ -23,6 +23,7 @@ from waiting import eventually, until
 from effactor.errors import StoreFailed
 from effactor_interpreters.storage.database import CommitUnknown, DataRejected
 from effactor_interpreters.storage.postgres import database as postgres
+from effactor_interpreters.storage.postgres import driver
 from effactor_interpreters.storage.postgres.batches import MAX_MEMBERS
 from effactor_interpreters.storage.postgres.database import PostgresDatabase
 from effactor_interpreters.storage.shareable import Kind, Shareable
@@ -478,7 +479,7 @@ async def test_a_silent_connection_fails_its_whole_batch(
     def ping_and_fall_silent() -> Transaction[None]:
         yield from PING()
         network.drop_silently()
-        monkeypatch.setattr(postgres, "STATEMENT_TIMEOUT", 0.2)
+        monkeypatch.setattr(driver, "STATEMENT_TIMEOUT", 0.2)
 
     network = FaultyNetwork(postgres_url)
     async with network.open() as url, ledger_at(url) as ledger:
@@ -496,7 +497,7 @@ async def test_after_a_statement_that_takes_too_long_callers_run_alone_for_a_whi
     def add_slowly_at_first(name: str) -> Transaction[None]:
         yield from ledger.member(name)()
         if ledger.attempts[name] == 1:
-            monkeypatch.setattr(postgres, "STATEMENT_TIMEOUT", 0.2)
+            monkeypatch.setattr(driver, "STATEMENT_TIMEOUT", 0.2)
             asyncio.get_running_loop().call_soon(monkeypatch.undo)
             yield from execute("SELECT pg_sleep(100)::text")
 
@@ -522,7 +523,7 @@ async def test_a_slow_batch_fails_none_of_the_callers_that_queue_behind_it(
             yield from execute("SELECT pg_sleep(0.05)::text")
 
     async with ledger_at(postgres_url) as ledger:
-        monkeypatch.setattr(postgres, "STATEMENT_TIMEOUT", 4)
+        monkeypatch.setattr(driver, "STATEMENT_TIMEOUT", 4)
         slow = [Shareable(Kind.START_RUN, n, partial(add_slowly_at_first, n)) for n in "ab"]
         slow_batch = ledger.start(*map(ledger.database.write, slow))
         await until(lambda: ledger.attempts["a"])

@@ -15,6 +15,7 @@ from waiting import block_until, until
 from effactor.errors import StoreFailed
 from effactor_interpreters.storage.database import CommitUnknown
 from effactor_interpreters.storage.postgres import database as postgres
+from effactor_interpreters.storage.postgres import driver
 from effactor_interpreters.storage.postgres.hints import NotifyHints
 from effactor_interpreters.storage.transactions import execute, lock
 
@@ -162,7 +163,7 @@ async def test_a_connection_that_was_closed_before_the_tables_were_checked_costs
 async def test_each_request_of_a_transaction_has_a_timeout(
     tables: Tables, network: FaultyNetwork, monkeypatch: pytest.MonkeyPatch, request_text: str
 ) -> None:
-    monkeypatch.setattr(postgres, "STATEMENT_TIMEOUT", 0.2)
+    monkeypatch.setattr(driver, "STATEMENT_TIMEOUT", 0.2)
     network.hold_answer(f"{request_text}\0")
     with pytest.raises(StoreFailed, match="no answer"):
         await tables.write(execute("SELECT 7"))
@@ -171,7 +172,7 @@ async def test_each_request_of_a_transaction_has_a_timeout(
 async def test_closing_does_not_wait_until_a_silent_server_has_taken_the_last_hint(
     tables: Tables, network: FaultyNetwork, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(postgres, "STATEMENT_TIMEOUT", 600)
+    monkeypatch.setattr(driver, "STATEMENT_TIMEOUT", 600)
     network.split()
     tables.database.hints.send("news")
     async with asyncio.timeout(5):

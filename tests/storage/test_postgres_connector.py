@@ -22,7 +22,7 @@ from effactor.durable import Durable
 from effactor.errors import StoreFailed
 from effactor.topics import topic
 from effactor_interpreters.storage.django_databases import url_of
-from effactor_interpreters.storage.postgres import database as postgres
+from effactor_interpreters.storage.postgres import driver
 from effactor_interpreters.storage.postgres.connector import Connector
 from effactor_interpreters.storage.postgres.destination import Destination, destination_of
 from effactor_interpreters.storage.postgres.url import PostgresUrl
@@ -150,7 +150,7 @@ async def can_start(url: str) -> bool:
 async def test_a_silent_first_host_does_not_hide_the_second(
     postgres_server: PostgresNode, silent_port: int, place: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(postgres, "STATEMENT_TIMEOUT", 2)
+    monkeypatch.setattr(driver, "STATEMENT_TIMEOUT", 2)
     ports = f"{silent_port},{postgres_server.port}"
     monkeypatch.setenv("PGHOST", "127.0.0.1,127.0.0.1" if place == "environment" else "")
     monkeypatch.setenv("PGPORT", ports if place == "environment" else "")
@@ -209,7 +209,7 @@ async def test_without_target_session_attrs_a_broker_returns_to_its_restarted_pr
 async def test_connect_timeout_replaces_the_usual_limit(
     silent_port: int, argument: str, seconds: float, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(postgres, "STATEMENT_TIMEOUT", 0.3)
+    monkeypatch.setattr(driver, "STATEMENT_TIMEOUT", 0.3)
     url = f"postgresql+psycopg://ada@127.0.0.1:{silent_port}/shop?connect_timeout={seconds}"
     options: dict[str, Any] = {argument: url}
     with pytest.raises(StoreFailed, match=f"no answer in {seconds} seconds"):

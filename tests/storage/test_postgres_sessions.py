@@ -18,6 +18,7 @@ from waiting import eventually, until
 from effactor import ActorSystem, virtual
 from effactor.errors import StoreFailed
 from effactor_interpreters.storage.postgres import database as postgres
+from effactor_interpreters.storage.postgres import driver
 from effactor_interpreters.storage.postgres import hints as postgres_hints
 from effactor_interpreters.storage.transactions import execute
 
@@ -139,7 +140,7 @@ async def test_an_actor_whose_row_stays_locked_does_not_fill_the_server(
         await listen(store_of(system).database)
         async with locked(postgres_url, "SELECT 1 FROM effactor_actors FOR UPDATE") as operator:
             with monkeypatch.context() as patch:
-                patch.setattr(postgres, "STATEMENT_TIMEOUT", 1)
+                patch.setattr(driver, "STATEMENT_TIMEOUT", 1)
                 asking = asyncio.ensure_future(keep_asking())
                 await operator.until_seen(2 * POOL_SIZE + 1)
                 await cancel_all([asking])

@@ -27,7 +27,9 @@ def force_if_requested() -> None:
         return
     # Imported here, because some launchers also start programs that must not have loaded effactor.
     from effactor_interpreters.storage.postgres import database as postgres
+    from effactor_interpreters.storage.postgres import driver
     from effactor_interpreters.storage.postgres.batches import Batcher
+    from effactor_interpreters.storage.postgres.sqlstates import sqlstate_of
 
     def forcing_batcher(_connections: int, attempt: Attempt) -> Batcher:
         async def attempt_after_a_moment(batch: Batch) -> None:
@@ -36,15 +38,16 @@ def force_if_requested() -> None:
 
         return Batcher(0, attempt_after_a_moment)
 
-    fetch = postgres._fetch
+    fetch = driver._fetch
 
     async def checked_fetch(*arguments: Any) -> object:
         try:
             return await fetch(*arguments)
         except Exception as error:
             # The members would run alone, so no test would notice SQL that only works alone.
-            if postgres.sqlstate_of(error) == _SYNTAX_ERROR:
+            if sqlstate_of(error) == _SYNTAX_ERROR:
                 os.abort()
             raise
 
-    vars(postgres).update(Batcher=forcing_batcher, _fetch=checked_fetch)
+    vars(postgres).update(Batcher=forcing_batcher)
+    vars(driver).update(_fetch=checked_fetch)

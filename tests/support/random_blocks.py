@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple, get_args
 from blocking_programs import UNREAD, Block, Errand, Healthy, Place, Verb, Work, in_sequence
 from waiting import until
 
-from effactor_interpreters.storage.postgres.database import STATEMENT_TIMEOUT
+from effactor_interpreters.storage.postgres.driver import STATEMENT_TIMEOUT
 
 if TYPE_CHECKING:
     from collections.abc import Callable

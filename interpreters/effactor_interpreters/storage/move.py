@@ -26,7 +26,7 @@ from hashlib import blake2b
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias, final
 
 from effactor_interpreters.storage.errors import StoreFailed
-from effactor_interpreters.storage.postgres.database import STATEMENT_TIMEOUT, reason_of
+from effactor_interpreters.storage.postgres.driver import STATEMENT_TIMEOUT, reason_of
 from effactor_interpreters.storage.postgres.schema import DEFAULT_SCHEMA, in_schema
 from effactor_interpreters.storage.schema import all_changes, table_names, this_release
 from effactor_interpreters.storage.sqlite.database import SqliteDatabase

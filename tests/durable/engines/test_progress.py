@@ -44,7 +44,7 @@ from effactor.sqlalchemy import transaction
 from effactor_interpreters.durable.sql import statuses
 from effactor_interpreters.durable.sql.progress_buffer import ProgressBuffer
 from effactor_interpreters.runtime.persistence.actor_record import ActorRecord
-from effactor_interpreters.storage.postgres import database as postgres
+from effactor_interpreters.storage.postgres import driver
 from effactor_interpreters.storage.transactions import Transaction, execute
 
 on_sql = on_engines("simulated", "sqlite", "postgres", "pgbouncer")
@@ -423,9 +423,7 @@ async def test_a_reader_survives_a_restart_of_the_database(
             await anext(reader)
             await asyncio.to_thread(server.stop)
             with monkeypatch.context() as patch:
-                patch.setattr(
-                    postgres, "STATEMENT_TIMEOUT", 0.2
-                )  # so that the outage is a long one
+                patch.setattr(driver, "STATEMENT_TIMEOUT", 0.2)  # so that the outage is a long one
                 second = asyncio.ensure_future(anext(reader))
                 await until(lambda: "read_progress waits for the database" in caplog.text)
                 async with outsider(path=url) as stranger:

@@ -16,7 +16,7 @@ from ui_clients import text_of
 from ui_pictures import serving
 
 from effactor.cli._main import main
-from effactor_interpreters.storage.postgres import database as postgres
+from effactor_interpreters.storage.postgres import driver
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -110,7 +110,7 @@ def test_a_foreign_file_is_refused(tmp_path: Path, capsys: pytest.CaptureFixture
 def test_a_database_that_is_away_is_named_without_its_password(
     capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(postgres, "STATEMENT_TIMEOUT", 0.05)
+    monkeypatch.setattr(driver, "STATEMENT_TIMEOUT", 0.05)
     line = refusal(capsys, "postgresql://ada:secret@127.0.0.1:1/shop")
     assert "postgresql://127.0.0.1:1/shop" in line
     assert "check the server" in line

@@ -24,7 +24,7 @@ from waiting import until
 
 from effactor import ActorSystem
 from effactor.durable import Durable
-from effactor_interpreters.storage.postgres import database as postgres
+from effactor_interpreters.storage.postgres import driver
 
 if TYPE_CHECKING:
     from contextlib import AbstractAsyncContextManager
@@ -101,7 +101,7 @@ async def test_a_crash_of_postgres_in_a_bulk_action_is_reported_and_the_form_can
             resumed.append(run)
             if len(resumed) == 2:
                 server.stop()
-                outage.setattr(postgres, "STATEMENT_TIMEOUT", 0.2)
+                outage.setattr(driver, "STATEMENT_TIMEOUT", 0.2)
 
         monkeypatch.setattr(Durable, "resume", resume_and_crash)
         async with viewing(url) as web:

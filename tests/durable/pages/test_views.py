@@ -27,7 +27,7 @@ from effactor import ActorSystem, Do, free_call, program
 from effactor.durable import Durable
 from effactor.programs import free_progress, step_progress
 from effactor_interpreters.durable.pages import schedules
-from effactor_interpreters.storage.postgres import database as postgres
+from effactor_interpreters.storage.postgres import driver
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator
@@ -280,7 +280,7 @@ async def test_a_role_that_may_only_select_can_view_but_not_act(read_only_url: s
 async def test_a_database_that_is_away_gets_one_clear_message(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(postgres, "STATEMENT_TIMEOUT", 0.05)
+    monkeypatch.setattr(driver, "STATEMENT_TIMEOUT", 0.05)
     system = ActorSystem()
     async with mounted(Durable(system, "postgresql://ada:secret@127.0.0.1:1/shop", [])) as web:
         page = await web.get("./")

@@ -18,6 +18,7 @@ from effactor.errors import StoreFailed
 from effactor_interpreters.durable.sql import replica, step_turns
 from effactor_interpreters.durable.sql.step_turns import StepTurns
 from effactor_interpreters.storage.postgres import database as postgres
+from effactor_interpreters.storage.postgres import driver
 from effactor_interpreters.storage.transactions import execute
 
 if TYPE_CHECKING:
@@ -154,7 +155,7 @@ async def test_a_replica_without_connections_for_its_lease_does_not_enter(
     postgres_server: PostgresNode, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     role = Role(postgres_server, 2)
-    monkeypatch.setattr(postgres, "STATEMENT_TIMEOUT", 2)
+    monkeypatch.setattr(driver, "STATEMENT_TIMEOUT", 2)
     with pytest.raises(StoreFailed, match=r"too many connections.*pool_size="):
         async with process(path=role.url):
             pass

@@ -332,14 +332,14 @@ async def test_a_transaction_that_the_server_ended_during_a_block_is_repeated(
         elif moment == "twice" and len(sessions) == 1:
             store.sql("SELECT pg_sleep(0.8)")  # the transaction gets old, but usually survives
 
-    command: Any = vars(postgres)["_command"]
+    command: Any = vars(postgres)["run_command"]
 
     async def block_after_question(connection: object, sql: str, **options: bool) -> None:
         await command(connection, sql, **options)
         if sql == "SELECT 1":
             block_until_ended()
 
-    monkeypatch.setattr(postgres, "_command", block_after_question)
+    monkeypatch.setattr(postgres, "run_command", block_after_question)
     async with new_tables(store.url) as tables:
         tables.database.idle_timeout = 1
         await tables.database.write(add_row)
@@ -351,7 +351,7 @@ async def test_a_transaction_commits_although_each_answer_takes_most_of_the_idle
     store: Store, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Questions without end would keep the transaction alive, with all its locks."""
-    command: Any = vars(postgres)["_command"]
+    command: Any = vars(postgres)["run_command"]
     sent: list[str] = []
 
     async def note(connection: object, sql: str, **options: bool) -> None:
@@ -363,7 +363,7 @@ async def test_a_transaction_commits_although_each_answer_takes_most_of_the_idle
         tables.database.idle_timeout = HOUR
         clock = SimpleNamespace(monotonic=lambda: len(sent) * 0.9 * HOUR)
         monkeypatch.setattr(postgres, "time", clock)
-        monkeypatch.setattr(postgres, "_command", note)
+        monkeypatch.setattr(postgres, "run_command", note)
         await tables.database.write(partial(execute, ADD_ROW))
     assert sent[-2:] == ["SELECT 1", "COMMIT"]
 

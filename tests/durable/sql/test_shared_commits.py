@@ -30,8 +30,7 @@ from effactor_interpreters.durable.machine.state_machine import Machine
 from effactor_interpreters.durable.sql import step_turns
 from effactor_interpreters.durable.sql.replica import Replica
 from effactor_interpreters.storage.database import CommitUnknown
-from effactor_interpreters.storage.postgres import database as postgres
-from effactor_interpreters.storage.postgres import lockstep
+from effactor_interpreters.storage.postgres import driver, lockstep
 from effactor_interpreters.storage.postgres.batches import Batch
 from effactor_interpreters.storage.shareable import Kind
 
@@ -237,7 +236,7 @@ async def test_the_runs_of_a_backlog_begin_together_until_they_have_blocked_the_
 async def test_a_locked_run_neither_holds_up_nor_repeats_the_steps_of_its_batch(
     postgres_url: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(postgres, "STATEMENT_TIMEOUT", TIMEOUT)
+    monkeypatch.setattr(driver, "STATEMENT_TIMEOUT", TIMEOUT)
     GATES["steps"] = asyncio.Event()
     url = with_small_pool(postgres_url)
     async with ActorSystem() as system, Durable(system, url, WORKFLOWS) as durable:
@@ -311,7 +310,7 @@ async def test_a_silent_connection_tells_each_actor_of_its_batch_that_its_change
     def on_commit(kind: Kind) -> None:
         if kind is Kind.SAVE_ACTOR:
             network.drop_silently()
-            monkeypatch.setattr(postgres, "STATEMENT_TIMEOUT", 0.5)
+            monkeypatch.setattr(driver, "STATEMENT_TIMEOUT", 0.5)
 
     batches.on_commit = on_commit
     async with network.open() as url, ActorSystem(store=with_small_pool(url)) as system:

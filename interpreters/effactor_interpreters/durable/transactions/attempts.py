@@ -25,7 +25,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final, NamedTuple, NoReturn, ca
 from effactor._internal.fields import fields
 from effactor.programs._exits import Succeeded
 from effactor.topics._errors import Undecodable, Unencodable
-from effactor_interpreters.storage.postgres.database import sqlstate_of
+from effactor_interpreters.storage.postgres.sqlstates import sqlstate_of
 from effactor_interpreters.storage.values.writing import is_mapped, orm_object_message
 
 if TYPE_CHECKING:

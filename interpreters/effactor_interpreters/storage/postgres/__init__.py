@@ -1,6 +1,9 @@
 """Postgres: how we connect to a server, and how our transactions run on it.
 
-* `database`: the timeouts of statements and stalled transactions; which transactions are repeated
+* `database`: the timeouts of locks and stalled transactions; which transactions are repeated
+* `tables`: finds, creates, checks and migrates our tables
+* `driver`: sends statements through asyncpg; their timeout; the advice in the text of an error
+* `sqlstates`: the error codes that we tell apart
 * `url`: reads the text of a URL, and our own options, such as `pool_size`
 * `options`: the options of libpq, and which of them we refuse
 * `destination`: completes a URL by its service and the environment

@@ -39,15 +39,11 @@ from effactor_interpreters.storage.broadcast import MAX_TEXT
 from effactor_interpreters.storage.errors import StoreFailed
 from effactor_interpreters.storage.loop_time import Countdown, LoopTimeout
 from effactor_interpreters.storage.postgres.connector import Connector
-from effactor_interpreters.storage.postgres.database import (
-    READ_ONLY,
-    STATEMENT_TIMEOUT,
-    reason_of,
-    sqlstate_of,
-)
 from effactor_interpreters.storage.postgres.destination import destination_of
+from effactor_interpreters.storage.postgres.driver import STATEMENT_TIMEOUT, reason_of
 from effactor_interpreters.storage.postgres.pool import ConnectionPool
 from effactor_interpreters.storage.postgres.sessions import AS_LOGIN_ROLE
+from effactor_interpreters.storage.postgres.sqlstates import READ_ONLY, sqlstate_of
 from effactor_interpreters.storage.postgres.url import PostgresUrl
 
 if TYPE_CHECKING:
