@@ -47,17 +47,10 @@ from effactor_interpreters.simulation.internals.library_sets import StableSet
 from effactor_interpreters.simulation.internals.patches import Patches
 from effactor_interpreters.simulation.sandbox import debugger, io_of_bodies, time_and_random
 from effactor_interpreters.simulation.sandbox.escapes import AWAIT_IT, escape
-from effactor_interpreters.simulation.sandbox.loop import (
-    current_loop,
-    install_proxies,
-    share_loop_with_tests,
-)
+from effactor_interpreters.simulation.sandbox.loop import current_loop, share_loop_with_tests
 from effactor_interpreters.simulation.sandbox.network import patches as network
-from effactor_interpreters.simulation.sandbox.threads import (
-    locks,
-    pools,
-    started_threads,
-)
+from effactor_interpreters.simulation.sandbox.tasks import install_proxies
+from effactor_interpreters.simulation.sandbox.threads import locks, pools, started_threads
 from effactor_interpreters.simulation.world.participants import current_participants
 from effactor_interpreters.simulation.world.record import current_record
 

@@ -44,7 +44,7 @@ from effactor_interpreters.simulation.internals.asyncio_internals import (
     shielded_by,
     tasks_of_group,
 )
-from effactor_interpreters.simulation.sandbox.loop import SimulatedTask
+from effactor_interpreters.simulation.sandbox.tasks import SimulatedTask
 from effactor_interpreters.simulation.sandbox.threads.calls import ThreadCall, ThreadWait
 
 if TYPE_CHECKING:

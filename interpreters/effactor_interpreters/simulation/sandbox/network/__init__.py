@@ -1,7 +1,8 @@
 """The network of a simulation: sockets in memory, which stand in for the real ones.
 
-* `sockets`: the network in memory; the addresses, owners and callbacks of its sockets; calls that
-  would block
+* `selector`: the network of one run, which is the loop's selector; the latency of packets; the
+  sockets that a crash ends
+* `sockets`: the addresses, owner and callbacks of a socket; calls that would block
 * `tcp`: connections, including how packets are joined, split, delayed and held by a partition
 * `udp`: datagrams
 * `descriptor_flags`: `fcntl` on those sockets

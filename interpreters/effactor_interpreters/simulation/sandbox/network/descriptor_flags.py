@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any, Final, NoReturn
 
 from effactor_interpreters.simulation.sandbox.escapes import escape
 from effactor_interpreters.simulation.sandbox.network import sockets
+from effactor_interpreters.simulation.sandbox.network.selector import FIRST_FD
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -40,10 +41,12 @@ def _replace(patches: Patches, module: object, name: str, simulated: Callable[..
     """Patch a function whose first argument is a file, so that *simulated* serves our sockets."""
     real: Any = getattr(module, name, None)
 
-    def call(open_network: Callable[[], sockets.Network], /, *args: Any, **kwargs: Any) -> object:
+    def call(
+        open_network: Callable[[], sockets.SocketNetwork], /, *args: Any, **kwargs: Any
+    ) -> object:
         file = args[0] if args else None
         fd = file.fileno() if isinstance(file, sockets.SimulatedSocket) else file
-        if not isinstance(fd, int) or fd < sockets.FIRST_FD:
+        if not isinstance(fd, int) or fd < FIRST_FD:
             return real(*args, **kwargs)
         end = open_network().open_socket(fd)
         if end is None:

@@ -22,6 +22,7 @@ from effactor_interpreters.simulation.internals.current import is_simulated
 from effactor_interpreters.simulation.internals.patches import Patches
 from effactor_interpreters.simulation.sandbox.escapes import escape
 from effactor_interpreters.simulation.sandbox.network import descriptor_flags, sockets
+from effactor_interpreters.simulation.sandbox.network.selector import FIRST_FD
 from effactor_interpreters.simulation.sandbox.network.sockets import OVERRIDDEN
 from effactor_interpreters.simulation.sandbox.network.tcp import MemorySocket
 from effactor_interpreters.simulation.sandbox.network.udp import DatagramSocket
@@ -44,11 +45,11 @@ class NetworkLoop(OpenLoop):
         network: The simulated network, which is created on first use.
     """
 
-    _new_network: Callable[[], sockets.Network]
-    network: sockets.Network | None = None
+    _new_network: Callable[[], sockets.SocketNetwork]
+    network: sockets.SocketNetwork | None = None
 
     @override
-    def open_network(self) -> sockets.Network:
+    def open_network(self) -> sockets.SocketNetwork:
         if self.network is None:
             self.network = self._new_network()
         return self.network
@@ -73,7 +74,7 @@ class _AddressInfo(tuple[Any, ...]):
         return int(self[0] != socket.AF_INET)
 
 
-def _lookup(network: sockets.Network, host: Any, port: Any, *more: int) -> list[Any]:
+def _lookup(network: sockets.SocketNetwork, host: Any, port: Any, *more: int) -> list[Any]:
     # Omitted arguments default to 0.
     family, kind, proto, flags, *_ = *more, 0, 0, 0, 0
     flags &= ~socket.AI_ADDRCONFIG  # this flag would make the result depend on the machine
@@ -95,23 +96,25 @@ def _lookup(network: sockets.Network, host: Any, port: Any, *more: int) -> list[
         return _getaddrinfo(host, port, family, kind, proto, flags)
 
 
-def _name_of(network: sockets.Network, address: Any, flags: int) -> tuple[str, str]:
+def _name_of(network: sockets.SocketNetwork, address: Any, flags: int) -> tuple[str, str]:
     host, port = _getnameinfo(address, flags & ~socket.NI_NAMEREQD | socket.NI_NUMERICHOST)
     names = {"127.0.0.1": "localhost", "::1": "localhost", **network.names}
     return host if flags & socket.NI_NUMERICHOST else names.get(host, host), port
 
 
-def _host(network: sockets.Network, name: str) -> tuple[str, list[str], list[str]]:
+def _host(network: sockets.SocketNetwork, name: str) -> tuple[str, list[str], list[str]]:
     """Simulate `socket.gethostbyname_ex` and `socket.gethostbyaddr`, which `getfqdn` calls."""
     address = _lookup(network, name, 0)[0][4]
     return _name_of(network, address, 0)[0], [], [address[0]]
 
 
-def _address_of(network: sockets.Network, name: str) -> str:
+def _address_of(network: sockets.SocketNetwork, name: str) -> str:
     return _host(network, name)[2][0]
 
 
-def _pair(network: sockets.Network, family: int | None = None, *args: Any, **kwargs: Any) -> Any:
+def _pair(
+    network: sockets.SocketNetwork, family: int | None = None, *args: Any, **kwargs: Any
+) -> Any:
     one, other = (MemorySocket(family or sockets.AF_UNIX, *args, **kwargs) for _ in "ab")
     one.join(other)
     network.ownership.add_node(one.owner)
@@ -121,7 +124,7 @@ def _pair(network: sockets.Network, family: int | None = None, *args: Any, **kwa
 def _new(cls: Any, *args: Any, fileno: Any = None, **kwargs: Any) -> Any:
     # `fileno` is the fourth parameter of `socket`.
     fileno = args[3] if args[3:] else fileno
-    if is_simulated() and (fileno is None or fileno >= sockets.FIRST_FD):
+    if is_simulated() and (fileno is None or fileno >= FIRST_FD):
         if fileno is not None or not (cls is _Socket or issubclass(cls, sockets.SimulatedSocket)):
             raise escape(f"{cls.__name__}() with a simulated socket, or of a subclass,")
         if cls is _Socket:
@@ -136,7 +139,7 @@ def _fd(file: Any) -> Any:
 
 
 def _select_in_memory(
-    network: sockets.Network,
+    network: sockets.SocketNetwork,
     read: Any,
     write: Any,
     other: Any,
@@ -154,7 +157,7 @@ def _select_in_memory(
             and `poll`, but not with `epoll`.
     """
     fds = [_fd(each) for each in (*read, *write, *other)]
-    ours = [fd for fd in fds if fd >= sockets.FIRST_FD]
+    ours = [fd for fd in fds if fd >= FIRST_FD]
     # Without any file, `select` only sleeps, and must do that on the virtual clock.
     if fds and not ours:
         return _select(read, write, other, timeout)
@@ -208,7 +211,7 @@ def _select_in_memory(
 def _is_closed(fd: int) -> bool:
     """Return whether *fd* has belonged to a simulated socket that is closed now."""
     open_network = sockets.network_opener.get()
-    if open_network is None or fd < sockets.FIRST_FD:
+    if open_network is None or fd < FIRST_FD:
         return False
     return open_network().open_socket(fd) is None
 
@@ -216,7 +219,7 @@ def _is_closed(fd: int) -> bool:
 class _Poll(dict[int, int]):
     """Simulates a `select.poll` object. It maps file descriptors to event masks."""
 
-    def __init__(self, _network: sockets.Network) -> None:
+    def __init__(self, _network: sockets.SocketNetwork) -> None:
         super().__init__()
 
     def register(self, file: Any, mask: int = -1) -> None:
@@ -249,7 +252,7 @@ class MemorySelector(SelectSelector):
 
     @override
     def register(self, fileobj: Any, events: int, data: Any = None) -> SelectorKey:
-        if is_simulated() and _fd(fileobj) < sockets.FIRST_FD:
+        if is_simulated() and _fd(fileobj) < FIRST_FD:
             raise escape("selector.register of a file or socket from outside of the simulation")
         return super().register(fileobj, events, data)
 
@@ -284,7 +287,9 @@ def install(patches: Patches) -> None:
     OVERRIDDEN.check()
 
     def replace(module: Any, name: str, simulated: Callable[..., Any]) -> None:
-        def call(open_network: Callable[[], sockets.Network], /, *args: Any, **kwargs: Any) -> Any:
+        def call(
+            open_network: Callable[[], sockets.SocketNetwork], /, *args: Any, **kwargs: Any
+        ) -> Any:
             return simulated(open_network(), *args, **kwargs)
 
         patches.put_inside(sockets.network_opener, module, name, call)

@@ -42,9 +42,9 @@ from effactor_interpreters.simulation.events.packets import SHOWN_BYTES, News, P
 from effactor_interpreters.simulation.sandbox.body_frames import OPENS_CONNECTION, USES_CONNECTION
 from effactor_interpreters.simulation.sandbox.escapes import escape
 from effactor_interpreters.simulation.sandbox.io_of_bodies import refuse_in_body
+from effactor_interpreters.simulation.sandbox.network.selector import ANY_HOST
 from effactor_interpreters.simulation.sandbox.network.sockets import (
     AF_UNIX,
-    ANY_HOST,
     SimulatedSocket,
     failure,
 )

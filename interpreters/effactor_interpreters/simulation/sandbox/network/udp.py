@@ -35,16 +35,13 @@ from effactor_interpreters.simulation.events.packets import (
 from effactor_interpreters.simulation.sandbox.body_frames import USES_CONNECTION
 from effactor_interpreters.simulation.sandbox.escapes import escape
 from effactor_interpreters.simulation.sandbox.io_of_bodies import refuse_in_body
-from effactor_interpreters.simulation.sandbox.network.sockets import (
-    MAPPED,
-    PACKET_INFO,
-    SimulatedSocket,
-)
+from effactor_interpreters.simulation.sandbox.network.selector import MAPPED
+from effactor_interpreters.simulation.sandbox.network.sockets import PACKET_INFO, SimulatedSocket
 from effactor_interpreters.simulation.world.ownership import path_of_owner
 
 if TYPE_CHECKING:
     from effactor_interpreters.simulation.internals.owner import Owner
-    from effactor_interpreters.simulation.sandbox.network.sockets import Network
+    from effactor_interpreters.simulation.sandbox.network.sockets import SocketNetwork
 
 _MAX_SIZE_4: Final = 65_507
 _MAX_SIZE_6: Final = 65_527
@@ -75,7 +72,7 @@ class _Route:
         line: The datagrams that are under way. Only the first has an event.
     """
 
-    network: Network
+    network: SocketNetwork
     sender: Owner | None
     origin: Any
     address: Any

@@ -39,7 +39,7 @@ from effactor_interpreters.testing.races.comparing.serial_outcomes import NAMES
 if TYPE_CHECKING:
     from collections.abc import Generator
 
-    from effactor_interpreters.simulation.sandbox.loop import SimulatedTask
+    from effactor_interpreters.simulation.sandbox.tasks import SimulatedTask
     from effactor_interpreters.simulation.sandbox.threads.calls import ThreadCall
     from effactor_interpreters.simulation.stepping.simulated_world import SimulatedWorld
     from effactor_interpreters.testing.races.racing.separate_memory import SeparateMemory
