@@ -369,8 +369,9 @@ class _AskFromThread:
 
 
 def _unwrapped(callback: object) -> object:
-    is_wrapped = isinstance(callback, partial) and callback.func is _call_as
-    return cast("partial[None]", callback).args[-1] if is_wrapped else cast("object", callback)
+    wrapper = cast("partial[None]", callback)
+    is_wrapped = type(wrapper) is partial and wrapper.func is _call_as
+    return wrapper.args[-1] if is_wrapped else callback
 
 
 def is_message(callback: object) -> bool:
@@ -384,8 +385,7 @@ def could_skip_loop(callback: object) -> bool:
     send = _unwrapped(callback)
     if not isinstance(send, _TellFromThread | _AskFromThread) or send._options is not None:
         return False
-    is_ask = isinstance(send, _AskFromThread)
-    if is_ask and send.future_for_thread.wait_on_loop is None:
+    if isinstance(send, _AskFromThread) and send.future_for_thread.wait_on_loop is None:
         return False  # it has a timeout
     return could_be_in_run(send._cell, send._message)
 

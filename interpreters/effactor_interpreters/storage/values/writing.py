@@ -101,7 +101,7 @@ class ValueWriter:
         self._enclosing: set[int] = set()  # ids of the containers we are inside, to detect cycles
         self._free_bytes: int = _MAX_BYTES_OF_EXCEPTION_PARTS
         self._max_bytes = max_bytes
-        self.room = max_bytes
+        self.room: int = max_bytes
         self.checks: list[object] = []
         self.samples: dict[tuple[str, str], object] = {}
         self._writers: dict[type[Any], Write] = {}

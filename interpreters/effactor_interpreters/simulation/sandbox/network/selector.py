@@ -12,7 +12,7 @@ from __future__ import annotations
 
 import os
 import socket
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from copy import copy
 from functools import partial
@@ -196,8 +196,8 @@ class Network[S: _Socket](SelectSelector):
         self.outside: dict[object, Callable[[Any, object], Gateway]] = {}
         self.files: list[str] = []
         self.splits: int = _MAX_SPLIT_PACKETS
-        self.fds = count(FIRST_FD)
-        self.ports = cycle(PORTS)
+        self.fds: Iterator[int] = count(FIRST_FD)
+        self.ports: Iterator[int] = cycle(PORTS)
         # The virtual time until which the current burst of traffic lasts, and the step at which it
         # began.
         self._busy_until = self._busy_since = -1
