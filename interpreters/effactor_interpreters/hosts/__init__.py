@@ -6,8 +6,9 @@ home has one *connection* to each host.
 
 In the home process:
 
-* `placed_actors`: the proxy of each placed actor, and which host an actor goes to
-* `host_lifecycle`: starts and stops one host; what happens to its actors if it is lost
+* `placed_actors`: the proxy of each placed actor, which reports a lost host to its supervisor;
+  which host an actor goes to, and when a new host replaces a lost one
+* `host_lifecycle`: starts and stops one host; fails its actors and calls if it is lost
 * `watchdog`: kills a host whose work exceeds `handler_timeout`, or `grace_period` after a stop
 
 On the host:

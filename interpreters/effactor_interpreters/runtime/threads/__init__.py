@@ -1,7 +1,8 @@
 """Threads beside the event loop: those that run blocking code, and those that call actors.
 
 * `dispatchers`: dispatchers by name, an actor's own thread, and the pool of `free_thread`
-* `thread_runs`: begins a run of an actor's own thread, and finishes what it hands back
+* `thread_runs`: begins a run of an actor's own thread, and finishes what it hands back;
+  `state/thread_run.py` decides when the thread hands a message back
 * `thread_calls`: runs `free_thread`; a cancelled call, and threads that outlast the system
 * `daemon_threads`: an executor that works while the process exits, and does not delay the exit
 * `from_threads`: `tell_threadsafe` and `ask_threadsafe`

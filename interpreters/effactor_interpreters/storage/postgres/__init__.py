@@ -1,8 +1,9 @@
 """Postgres: how we connect to a server, and how our transactions run on it.
 
-* `database`: the timeouts of locks and stalled transactions; which transactions are repeated
+* `database`: runs and repeats transactions; the timeouts of locks and stalled transactions
 * `tables`: finds, creates, checks and migrates our tables
-* `driver`: sends statements through asyncpg; their timeout; the advice in the text of an error
+* `driver`: sends statements through asyncpg; their timeout; after which errors a transaction is
+  repeated; the advice in the text of an error
 * `sqlstates`: the error codes that we tell apart
 * `url`: reads the text of a URL, and our own options, such as `pool_size`
 * `options`: the options of libpq, and which of them we refuse
@@ -20,5 +21,6 @@
 * `broadcast`: the notifications that carry topics for `broker=`; their pings, and the refusal of
   poolers
 
-Does not belong here: the SQL of actors and runs, which is written once for all databases.
+Does not belong here: the SQL of actors and runs, which is written once for all databases; which
+errors repeat a step's transaction in the user's database (`durable/transactions/attempts.py`).
 """
