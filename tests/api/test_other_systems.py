@@ -20,7 +20,7 @@ from unittest.mock import Mock
 import pytest
 
 from effactor import Actor, ActorRef, ActorSystem, free_ask, free_now, free_spawn, program
-from effactor._internal.output_encoding import encodable_mermaid
+from effactor._internal.output_encoding import encodable, encodable_mermaid
 from effactor._internal.unix_time import utc_datetime
 from effactor.agents import AgentActor
 from effactor.errors import EscapedEffect
@@ -133,6 +133,11 @@ async def test_a_dump_uses_the_encoding_of_its_file() -> None:
         with pipe("cp1252") as file:
             system.dump(file)
             assert b"\\u8336" in file.buffer.getvalue()
+
+
+def test_the_lines_of_a_tree_follow_the_encoding_of_their_own_file() -> None:
+    with pipe("utf-8") as stdout, pipe("cp1252") as file, redirect_stdout(stdout):
+        assert encodable("└─ shop", file) == "`- shop"
 
 
 @pytest.mark.parametrize("dispatcher", ["process", "images"])

@@ -101,7 +101,7 @@ NEEDED_BY: Final = {
     f"{_INTERPRETERS}/durable/performing": ("sql", "temporal", "versions"),
     f"{_INTERPRETERS}/durable/sql": ("sql",),
     f"{_INTERPRETERS}/durable/temporal": ("temporal",),
-    f"{_INTERPRETERS}/hosts": ("hosts",),
+    f"{_INTERPRETERS}/hosts": ("hosts", "simulation"),  # the simulator runs hosts too
     f"{_INTERPRETERS}/redis": ("streams",),
     f"{_INTERPRETERS}/runtime/persistence": ("sql", "simulation"),
     f"{_INTERPRETERS}/simulation": ("simulation",),

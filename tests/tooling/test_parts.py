@@ -253,6 +253,11 @@ def test_commits_and_uncommitted_and_untracked_files_are_changes(cloned: Stubbed
     assert first_line(cloned, "--changed HEAD") == "parts of the gate: check streams docs"
 
 
+def test_named_parts_run_beside_those_that_a_change_needs(cloned: StubbedGate) -> None:
+    cloned.write("effactor/django/new.py")
+    assert first_line(cloned, "hosts --changed") == "parts of the gate: check sql hosts"
+
+
 def test_a_moved_file_needs_the_parts_of_both_places(cloned: StubbedGate) -> None:
     cloned.git("mv effactor/streams effactor/django")
     assert first_line(cloned, "--changed") == "parts of the gate: check sql streams"
@@ -282,7 +287,7 @@ INTERPRETERS: Final = "interpreters/effactor_interpreters"
 @pytest.mark.parametrize(
     ("path", "parts"),
     [
-        (f"{INTERPRETERS}/hosts/new_folder/new.py", {"hosts"}),
+        (f"{INTERPRETERS}/hosts/new_folder/new.py", {"hosts", "simulation"}),
         (f"{INTERPRETERS}/durable/new.py", {"sql", "temporal"}),
         (f"{INTERPRETERS}/durable/temporal/new.py", {"temporal"}),
         (f"{INTERPRETERS}/hosts_of_another_kind/new.py", GATE),
@@ -313,6 +318,22 @@ def test_a_helper_or_a_page_needs_the_parts_that_use_it(
     cloned.commit()
     cloned.write(path)
     assert first_line(cloned, "--changed HEAD") == f"parts of the gate: check {parts}"
+
+
+@pytest.mark.parametrize(
+    ("user", "code", "parts"),
+    [
+        ("tests/cli/test_it.py", 'command_for("hosts.helper")', "check sql hosts"),
+        ("tests/support/shared.py", "from hosts import helper", " ".join(GATE)),
+    ],
+)
+def test_a_helper_is_also_used_by_its_dotted_name_or_through_the_shared_helpers(
+    cloned: StubbedGate, user: str, code: str, parts: str
+) -> None:
+    cloned.write(user, code)
+    cloned.commit()
+    cloned.write("tests/hosts/helper.py")
+    assert first_line(cloned, "--changed HEAD") == f"parts of the gate: {parts}"
 
 
 def test_each_entry_has_a_path_that_exists_and_names_parts() -> None:
