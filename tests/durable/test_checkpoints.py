@@ -1,4 +1,7 @@
-"""`checkpoint`: one suite on SQLite, Postgres and Temporal, and what needs virtual time."""
+"""`checkpoint`: one suite on SQLite, Postgres and Temporal, and what needs virtual time.
+
+This file cannot move: one test pins a key that depends on the name of its module.
+"""
 
 from __future__ import annotations
 
