@@ -70,7 +70,8 @@ def children(pid=None):
 def has_ended(pid):
     command = ["ps", "-o", "stat=", "-p", str(pid)]
     state = subprocess.run(command, capture_output=True, text=True, check=False).stdout.strip()
-    return not state or state.startswith("Z")
+    # "Zl" is a process whose main thread has ended. Nobody can reap it until the others have too.
+    return not state or (state.startswith("Z") and "l" not in state)
 
 
 @pytest.fixture(autouse=True)
