@@ -127,9 +127,8 @@ def test_the_gate_refuses_an_unknown_part_and_names_all_parts(arguments: list[st
 
 STUB: Final = """#!/bin/sh
 echo "$*" >> "$CALLS"
-case "$1" in --version) echo "Python $OWN_VERSION.0" ;; "$FAILING") exit 1 ;; esac
+case "$* " in "$FAILING "*) exit 1 ;; esac
 """
-[NEWEST] = re.findall(r"(?m)^VERSION := (.*)", (ROOT / "Makefile").read_text(encoding="utf-8"))
 
 
 def marked(parts: str) -> list[str]:
@@ -137,7 +136,12 @@ def marked(parts: str) -> list[str]:
 
 
 OF_SQL: Final = ["test-sqlite-plans", "test-batches"]
-OF_VERSIONS: Final = ["test-python", "test-dist", "lint-workflows"]
+OF_VERSIONS: Final = [
+    "test-python TARGET=test",
+    "test-python TARGET=test-core",
+    "test-dist",
+    "lint-workflows",
+]
 TARGETS_OF_PARTS: Final = {
     **{part: marked(part) for part in PARTS},
     "check": ["setup", "check", "test"],
@@ -145,21 +149,20 @@ TARGETS_OF_PARTS: Final = {
     "versions": ["venv", *OF_VERSIONS],
     "sql": [*marked("sql"), *OF_SQL],
     "docs check hosts": [*marked("hosts docs"), "check", "test", "demo"],
-    "": [*marked(" ".join(PARTS)), "check", "test", "demo", *OF_SQL, *OF_VERSIONS],
+    "": [*marked(" ".join(PARTS)), "check", "demo", *OF_SQL, *OF_VERSIONS],
 }
 
 
 class StubbedGate:
     """A copy of the gate, whose `make` only notes its target."""
 
-    def __init__(self, folder: Path, own_version: str = "3.0") -> None:
+    def __init__(self, folder: Path) -> None:
         self._folder = folder
-        self._own_version = own_version
         scripts = ".ci/run", "tests/support/parts.py", "tests/support/chosen_parts.py"
         for name in (*scripts, "Makefile", ".gitignore"):
             (folder / name).parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(ROOT / name, folder / name)
-        for name in (".venv/bin/make", ".venv/bin/uv", ".venv-test/bin/python"):
+        for name in (".venv/bin/make", ".venv/bin/uv"):
             self.write(name, STUB)
             (folder / name).chmod(0o700)
         (folder / ".venv/bin/python3").symlink_to(sys.executable)
@@ -187,12 +190,11 @@ class StubbedGate:
             PATH=f"{self._folder / '.venv/bin'}:{os.environ['PATH']}",
             CALLS=str(self._folder / ".venv/calls"),
             FAILING=failing,
-            OWN_VERSION=self._own_version,
         )
 
     def targets(self) -> list[str]:
         calls = (self._folder / ".venv/calls").read_text(encoding="utf-8")
-        return re.findall(r"(?m)^(?!venv --|--version)\S+(?: PART=\w+(?: [a-z]+)*)?", calls)
+        return re.findall(r"(?m)^(?!venv --)\S+(?: TARGET=\S+| PART=\w+(?: [a-z]+)*)?", calls)
 
 
 @pytest.mark.parametrize("parts", TARGETS_OF_PARTS)
@@ -207,20 +209,7 @@ def test_a_part_makes_its_targets_and_no_others(parts: str, tmp_path: Path) -> N
 def test_a_part_fails_if_any_of_its_targets_does(part: str, tmp_path: Path) -> None:
     gate = StubbedGate(tmp_path)
     for target in TARGETS_OF_PARTS[part]:
-        assert gate.run(part, failing=target.split()[0]).returncode == 1, target
-
-
-@pytest.mark.parametrize(
-    ("parts", "targets"), [("check versions", ["test", "test-core"]), ("versions", ["test-python"])]
-)
-def test_the_unmarked_tests_run_once_if_the_own_python_is_the_newest(
-    parts: str, targets: list[str], tmp_path: Path
-) -> None:
-    gate = StubbedGate(tmp_path, own_version=NEWEST)
-    assert gate.run(parts).returncode == 0
-    assert [
-        name for name in gate.targets() if name in {"test", "test-core", "test-python"}
-    ] == targets
+        assert gate.run(part, failing=target).returncode == 1, target
 
 
 @pytest.fixture
