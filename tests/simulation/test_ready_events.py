@@ -21,6 +21,7 @@ from effactor_interpreters.simulation.events.events import Return
 from effactor_interpreters.simulation.events.in_flight import EventsInFlight
 from effactor_interpreters.simulation.exploration.search_loop import search
 from effactor_interpreters.simulation.exploration.trials import Trials
+from effactor_interpreters.simulation.faults.offers import FaultOffers
 from effactor_interpreters.simulation.scenario.arguments import as_test
 from effactor_interpreters.simulation.stepping.simulated_world import running_world
 
@@ -209,6 +210,36 @@ def test_a_search_tries_the_same_orders_if_it_keeps_no_ranks(monkeypatch, workfl
     with_ranks = chosen_events(monkeypatch, crowd(workflow, 15), conditions)
     monkeypatch.setattr(RankedOptions, "keep", lambda *_: None)
     assert chosen_events(monkeypatch, crowd(workflow, 15), conditions) == with_ranks
+
+
+def offered_faults(monkeypatch, faults, *, keeps):
+    """Return the faults that each step of a short default search was offered."""
+    offered = []
+    now = FaultOffers.now
+
+    def recording(self, options):
+        if not keeps:
+            self._exhausted = None
+            self._budget._allowed.clear()
+        offers = now(self, options)
+        offered.append([each.fault for each in offers])
+        return offers
+
+    def scenario(sim):
+        shops = [sim.spawn(Shop) for _ in range(3)]
+        sim.run_all([branching(shop).attempt() for shop in shops * 2])
+
+    with monkeypatch.context() as patches:
+        patches.setattr(FaultOffers, "now", recording)
+        assert explore(scenario, 12, SEED, faults=faults).ok
+    return offered
+
+
+@pytest.mark.search
+def test_a_search_is_offered_the_same_faults_if_it_keeps_nothing_about_them(monkeypatch):
+    faults = Faults(6, partition=True, pause=2, slow=1, delay=1, lasting=1)
+    from_kept = offered_faults(monkeypatch, faults, keeps=True)
+    assert offered_faults(monkeypatch, faults, keeps=False) == from_kept
 
 
 def calls_of_a_step(scenario):

@@ -182,7 +182,7 @@ def test_only_the_beginning_of_a_long_run_is_traced(monkeypatch: pytest.MonkeyPa
 
 def test_long_runs_are_freed_during_a_search(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(trials, "_FEWEST_STEPS_TO_FREE", 1)
-    monkeypatch.setattr(trials, "_STEPS_BETWEEN_COLLECTIONS", 1)
+    monkeypatch.setattr(trials, "_MOST_UNCOLLECTED_OBJECTS", 1)
     worlds: list[ref[Any]] = []
 
     def scenario(sim: Simulation) -> None:

@@ -18,7 +18,7 @@ from effactor_interpreters.simulation.faults.events import (
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Sequence
 
     from effactor_interpreters.simulation.choices.conditions import Conditions
     from effactor_interpreters.simulation.faults.crashes import Crashes
@@ -52,6 +52,8 @@ class FaultBudget:
         self._faults = conditions.faults
         self._left: int | None = 0 if conditions.faults is None else conditions.faults.budget
         self._spent: dict[Kind, int] = {}
+        # The answers of `allowed`, which change only when a fault is chosen.
+        self._allowed: dict[tuple[Kind, ...], list[Kind]] = {}
 
     @property
     def is_used_up(self) -> bool:
@@ -65,9 +67,13 @@ class FaultBudget:
         most = None if self._faults is None else self._faults._most.get(kind)
         return most is None or self._spent.get(kind, 0) < most
 
-    def allowed(self, kinds: Iterable[Kind]) -> list[Kind]:
+    def allowed(self, kinds: tuple[Kind, ...]) -> Sequence[Kind]:
         """Return those of *kinds* of which the budget allows one more fault."""
-        return [kind for kind in kinds if kind in self.permitted and self.allows(kind)]
+        if self.is_closed:
+            return ()
+        if kinds not in self._allowed:
+            self._allowed[kinds] = [kind for kind in kinds if self.allows(kind)]
+        return self._allowed[kinds]
 
     def may_affect(self, kind: Kind, target: str) -> bool:
         """Return whether faults of this kind are allowed to affect *target*."""
@@ -81,6 +87,7 @@ class FaultBudget:
         if self._left is not None:
             self._left -= 1
         self._spent[kind] = self._spent.get(kind, 0) + 1
+        self._allowed.clear()
 
     def is_recoverable(self, fault: RecordedFault) -> bool:
         """Ask the user's `recoverable` whether the system can be expected to survive a fault."""

@@ -81,7 +81,10 @@ CLOEXEC: Final[int] = getattr(socket, "SOCK_CLOEXEC", 0)
 PACKET_INFO: Final = (socket.IPPROTO_IPV6, getattr(socket, "IPV6_PKTINFO", -1))
 """The level and type of the ancillary data that names the local address of a datagram."""
 
-_DONTWAIT: Final[int] = getattr(socket, "MSG_DONTWAIT", 0)
+# These are plain integers, because each operation on an `IntFlag` is a call of Python code.
+PEEK: Final = int(socket.MSG_PEEK)
+WAITALL: Final = int(socket.MSG_WAITALL)
+_DONTWAIT: Final = int(getattr(socket, "MSG_DONTWAIT", 0))
 
 _BUFFERS: Final = {(SOL_SOCKET, SO_SNDBUF): 2_626_560, (SOL_SOCKET, SO_RCVBUF): 131_072}
 """Linux's default buffer sizes in bytes. `send` blocks when both buffers are full."""
@@ -510,7 +513,7 @@ class SimulatedSocket(socket.socket):
         raise NotImplementedError
 
     def recvfrom(self, size: int, flags: int = 0, /) -> tuple[bytes, Any]:
-        if flags & ~(socket.MSG_PEEK | socket.MSG_WAITALL | _DONTWAIT):
+        if flags & ~(PEEK | WAITALL | _DONTWAIT):
             raise escape("socket.recv with flags other than MSG_PEEK, MSG_WAITALL and MSG_DONTWAIT")
         # With a timeout, Python waits by itself before it passes the flag to the kernel.
         is_non_blocking_once = flags & _DONTWAIT and self._timeout is None

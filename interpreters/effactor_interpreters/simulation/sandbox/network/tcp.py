@@ -45,6 +45,8 @@ from effactor_interpreters.simulation.sandbox.io_of_bodies import refuse_in_body
 from effactor_interpreters.simulation.sandbox.network.selector import ANY_HOST
 from effactor_interpreters.simulation.sandbox.network.sockets import (
     AF_UNIX,
+    PEEK,
+    WAITALL,
     SimulatedSocket,
     failure,
 )
@@ -643,10 +645,10 @@ class MemorySocket(SimulatedSocket):
             self._network.ownership.add_node(sender)
 
     def _take(self, size: int, flags: int) -> tuple[bytes, None]:
-        is_peek = bool(flags & socket.MSG_PEEK)
+        is_peek = bool(flags & PEEK)
         data = self._read(size, is_peek=is_peek)
         # With a timeout, the socket is non-blocking for the kernel, which then ignores this flag.
-        if flags & socket.MSG_WAITALL and self._timeout is None:
+        if flags & WAITALL and self._timeout is None:
             if is_peek:
                 raise escape("socket.recv with both MSG_PEEK and MSG_WAITALL")
             while data and len(data) < size:

@@ -36,7 +36,11 @@ from effactor_interpreters.simulation.sandbox.body_frames import USES_CONNECTION
 from effactor_interpreters.simulation.sandbox.escapes import escape
 from effactor_interpreters.simulation.sandbox.io_of_bodies import refuse_in_body
 from effactor_interpreters.simulation.sandbox.network.selector import MAPPED
-from effactor_interpreters.simulation.sandbox.network.sockets import PACKET_INFO, SimulatedSocket
+from effactor_interpreters.simulation.sandbox.network.sockets import (
+    PACKET_INFO,
+    PEEK,
+    SimulatedSocket,
+)
 from effactor_interpreters.simulation.world.ownership import path_of_owner
 
 if TYPE_CHECKING:
@@ -229,7 +233,7 @@ class DatagramSocket(SimulatedSocket):
             if self._has_shut_down and self._timeout is None:
                 return b"", None
             raise self._would_block("recvfrom")
-        first = self._received[0] if flags & socket.MSG_PEEK else self._received.popleft()
+        first = self._received[0] if flags & PEEK else self._received.popleft()
         return first.data[:size], first.origin
 
     def recvmsg(self, size: int, _ancillary_size: int = 0, flags: int = 0, /) -> Any:
