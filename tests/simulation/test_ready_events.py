@@ -13,6 +13,7 @@ from simulation.generated import generated
 from simulation.runtime import campaign
 
 from effactor import Actor, MemoryMailbox, actormethod, free_ask, free_tell, gather, program, race
+from effactor.actors import Pool
 from effactor.faults import Faults
 from effactor.interpreters import explore, simulate
 from effactor_interpreters.simulation.choices.conditions import Conditions
@@ -38,10 +39,14 @@ def found_by_walk(under_way):
     return sorted(found, key=lambda event: event.order)
 
 
+def items_and_workers(takings):
+    return [(each.item, each.worker) for each in takings]
+
+
 def are_takings_right(under_way):
     return all(
         cell not in under_way._unstashed
-        and [each.item for each in kept] == [each.item for each in under_way.takings_of(cell, None)]
+        and items_and_workers(kept) == items_and_workers(under_way.takings_of(cell, None))
         for cell, kept in under_way.kept.takings.items()
     )
 
@@ -157,6 +162,25 @@ def test_no_notice_is_missing_if_an_ask_ends_before_its_idle_actor_takes_it(
         await asyncio.sleep(0)
         asks[0].cancel()
         await asyncio.gather(*asks, sim.system.run_free(impatient(shop)), return_exceptions=True)
+
+    assert explore(scenario, 12, **conditions).ok
+    assert set(agreements) == {True}
+
+
+@pytest.mark.search
+@pytest.mark.parametrize("conditions", [{}, {"delivery": "network"}], ids=str)
+def test_no_notice_is_missing_if_the_workers_of_a_pool_become_busy_and_idle(agreements, conditions):
+    async def scenario(sim):
+        pools = [await sim.system.spawn(Pool(Shop, size=size)) for size in (2, 3)]
+
+        async def client(pool, seconds):
+            with suppress(TimeoutError):
+                async with asyncio.timeout(seconds):
+                    await pool.ask(Shop.nap())
+                    await pool.ask(Shop.count())
+
+        timeouts = [1, 0.005, 1, 0.015, 1]
+        await asyncio.gather(*[client(pool, each) for pool in pools for each in timeouts])
 
     assert explore(scenario, 12, **conditions).ok
     assert set(agreements) == {True}

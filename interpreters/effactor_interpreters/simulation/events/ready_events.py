@@ -7,9 +7,9 @@ are notified of a change:
 * The runtime reports each actor that becomes busy or idle; see `System.on_turn_change`.
 * The reply object of a program, handler or task reports that its wait has ended; see `on_done`.
 
-Whatever sends no notice is examined before each step: a pool, an actor with unstashed messages, the
-notice of an actor's death, any other kind of reply object, and an inbox that a user has written or
-that a fault may change.
+Whatever sends no notice is examined before each step: the workers of a pool, an actor with
+unstashed messages, the notice of an actor's death, any other kind of reply object, and an inbox
+that a user has written or that a fault may change.
 
 Invariant: after `update`, `events` is what a walk over all pending events would find. A forgotten
 notice would lose orders in silence, so `test_ready_events.py` compares the two at every step.
@@ -219,7 +219,9 @@ class ReadyEvents:
     def keep_takings(self, cell: Cell, events: list[TakingFromInbox]) -> None:
         """Keep what an actor can take from its inbox, if we would be notified of each change."""
         self.takings[cell] = events
-        if not all(event.item is not None and self._watch_message(event) for event in events):
+        # The variants of an event differ from it only in the worker that gets the message.
+        messages = (event for event in events if not event.is_variant)
+        if not all(event.item is not None and self._watch_message(event) for event in messages):
             self.forget_takings(cell)
 
     def forget_takings(self, cell: Cell) -> None:
