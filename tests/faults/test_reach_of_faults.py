@@ -13,6 +13,7 @@ from effactor import Actor, ActorRef, Message, Terminated, free_ask, free_call, 
 from effactor.faults import Faults
 from effactor.interpreters import explore, simulate
 from effactor.programs import buggify
+from effactor_interpreters.simulation.sandbox.guard import guarded
 
 if TYPE_CHECKING:
     from effactor import Do
@@ -113,7 +114,8 @@ TABLE: list[tuple[str, Any, set[str]]] = [
 @pytest.mark.parametrize(("kind", "whom", "touched"), TABLE, ids=[line[0] for line in TABLE])
 def test_a_fault_touches_what_the_guide_says(kind: str, whom: Any, touched: set[str]) -> None:
     faults = Faults(**{kind: whom})
-    runs = [simulate(paying, seed, faults=faults) for seed in range(150)]
+    with guarded():  # or each run installs the patches, which takes longer than the run
+        runs = [simulate(paying, seed, faults=faults) for seed in range(150)]
     assert {text.removeprefix("fault: ") for run in runs for text in run.faults} == touched
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import logging
 import pickle
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
@@ -118,7 +119,13 @@ class Sharing(Actor[int]):
         raise self.error
 
 
-@pytest.mark.thorough
+@pytest.fixture
+def no_log(caplog: pytest.LogCaptureFixture) -> None:
+    """Each raise adds to the traceback of a shared exception, so a hundred logs take seconds."""
+    caplog.set_level(logging.CRITICAL, "effactor")
+
+
+@pytest.mark.usefixtures("no_log")
 def test_an_exception_that_is_raised_again_has_the_notes_of_the_last_time(world: World) -> None:
     shared = ValueError("shared")
 
@@ -155,7 +162,7 @@ def test_an_awaited_call_replaces_the_note_of_a_plain_call(world: World) -> None
     assert note.endswith("later()")
 
 
-@pytest.mark.thorough
+@pytest.mark.usefixtures("no_log")
 def test_an_exception_that_many_actors_raise_keeps_the_latest_notes(world: World) -> None:
     shared = ValueError("shared")
 

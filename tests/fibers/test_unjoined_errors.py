@@ -60,7 +60,7 @@ def _collector_by_hand() -> Iterator[None]:
     gc.disable()
     gc.freeze()
     yield
-    gc.unfreeze()
+    gc.collect()  # without `gc.unfreeze`, which would expose all objects of the session
     gc.enable()
 
 

@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from effort import SEED
+from effort import SEED, sample
 from simulation import large_shop as shop
 
 from benchmarks.bugs.large_tests.figures import (
@@ -129,7 +129,8 @@ def test_the_culprits_of_a_fixed_twin_pass_in_each_order_and_those_of_the_race_d
     culprits = [replace(w, requests=w.requests[:1], place=0) for w in test.workflows if w.role]
     small = replace(test, workflows=culprits)
     assert not explore(STYLES["programs"](small), 300).ok
-    assert explore(STYLES["programs"](replace(small, is_fixed=True)), 300).ok
+    schedules = sample(gate=100, campaign=300)
+    assert explore(STYLES["programs"](replace(small, is_fixed=True)), schedules).ok
 
 
 SENTENCES = {

@@ -10,7 +10,7 @@ from itertools import cycle, product
 from typing import TYPE_CHECKING
 
 import pytest
-from effort import SEED, scaled
+from effort import SEED, sample
 
 from effactor import Actor, ActorRef, ActorSystem, Do, free_ask, program, virtual
 from effactor.actors import SendOptions
@@ -232,7 +232,7 @@ def test_kills_and_pauses_find_nothing_in_a_correct_service(store: str) -> None:
             assert await sim.system.ask(OTHER, "read") == {"passed": 3}
 
     faults = Faults(budget=3, kill_replica=2, pause_replica=2)
-    verdict = explore(scenario, scaled(40), seed=SEED, faults=faults)
+    verdict = explore(scenario, sample(gate=15, campaign=40), seed=SEED, faults=faults)
     assert verdict.ok, str(verdict)
     assert all(verdict.injected.values())
 

@@ -10,7 +10,7 @@ from itertools import count
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from effort import seeds
+from effort import SEED, sample, seeds
 from simulation.generated import MAX_DELAY, generated
 
 from benchmarks.bugs.heartbeats.small_tests import SMALL_TESTS, two_askers
@@ -156,7 +156,7 @@ def test_a_tiny_test_repeats_at_most_ten_schedules(scenario: Any) -> None:
 
 def test_the_enumeration_of_a_generated_test_leaves_out_no_schedule() -> None:
     compared = 0
-    for seed in seeds(25):
+    for seed in range(SEED, SEED + sample(gate=10, campaign=25)):
         outcomes: set[Any] = set()
         verdict = explore(generated(seed, outcomes, clients=2), 120, seed, max_delay=MAX_DELAY)
         if not verdict.ok or verdict.runs == 120:

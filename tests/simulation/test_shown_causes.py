@@ -33,6 +33,8 @@ if TYPE_CHECKING:
 
 pytestmark = pytest.mark.search
 
+with_two_seeds = pytest.mark.parametrize("seed", [0, pytest.param(1, marks=pytest.mark.campaign)])
+
 DeskRef = ActorRef[str]
 DESK: DeskRef = ActorRef.at("/desk")
 
@@ -102,7 +104,7 @@ async def sender(desk: DeskRef) -> None:
 
 
 @pytest.mark.parametrize("visitors", [1, 4])
-@pytest.mark.parametrize("seed", range(2))
+@with_two_seeds
 def test_a_task_and_its_only_child_can_be_the_culprits(visitors: int, seed: int) -> None:
     failure = failure_of(among_visitors(sender, visitors), seed)
     assert (
@@ -146,7 +148,7 @@ async def borrower(desk: DeskRef) -> None:
     assert "recall" not in await desk.ask("renew")
 
 
-@pytest.mark.parametrize("seed", range(2))
+@with_two_seeds
 def test_a_workflow_and_a_scheduled_message_can_be_the_culprits(seed: int) -> None:
     failure = failure_of(among_visitors(borrower), seed)
     assert re.fullmatch(

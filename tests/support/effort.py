@@ -12,6 +12,11 @@ def scaled(amount: int) -> int:
     return amount * FACTOR
 
 
+def sample(*, gate: int, campaign: int) -> int:
+    """Return an amount of which the gate takes less, even if the campaign's factor is 1."""
+    return scaled(campaign if SEED else gate)
+
+
 def seeds(count: int) -> range:
     """Return so many seeds in the gate, and more and other ones in a campaign."""
     return range(SEED, SEED + scaled(count))

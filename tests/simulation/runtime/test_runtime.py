@@ -13,7 +13,7 @@ from collections import Counter
 from typing import Any
 
 import pytest
-from effort import SEED, scaled
+from effort import SEED, sample
 from simulation.runtime import stream_agents, topics
 from simulation.runtime.campaign import SCENARIOS, Scenario, campaign, with_workload
 from simulation.runtime.invariants import no_timer_is_left
@@ -25,9 +25,9 @@ from effactor import MemoryMailbox
 from effactor.interpreters import Simulation, explore, replay, simulate
 from effactor_interpreters.runtime.state.blocked_senders import BlockedSender
 
-SCHEDULES = scaled(20)  # two workloads
+SCHEDULES = sample(gate=10, campaign=20)  # a workload has ten
 MORE: dict[Scenario, int] = {
-    scenario: scaled(100) // len(group) + 1
+    scenario: sample(gate=50, campaign=100) // len(group) + 1
     for group in (topics.SCENARIOS, stream_agents.SCENARIOS)
     for scenario in group
 }
