@@ -33,6 +33,8 @@ PASSWORD: Final = "open-sesame"  # noqa: S105 - of a server that lives for one t
 _JAVA: Final = (
     *("java", "-cp", f"{JARS}/*", "-Xmx512m", "-XX:+UseSerialGC", "-XX:-UsePerfData"),
     "-XX:TieredStopAtLevel=1",  # the optimizing compiler costs more than it saves in a short life
+    *("-XX:+UnlockDiagnosticVMOptions", "-XX:-BytecodeVerificationRemote"),  # a fifth of a start
+    *("-Xms256m", "-Xmn160m"),  # so that a start needs few garbage collections
     "-Djava.net.preferIPv4Stack=true",
     "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
     "-Dorg.slf4j.simpleLogger.log.kafka.server.KafkaRaftServer=info",  # says that it has started

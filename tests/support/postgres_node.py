@@ -28,7 +28,7 @@ from typing import TYPE_CHECKING, Final
 from uuid import uuid4
 
 if TYPE_CHECKING:
-    from collections.abc import Generator, Sequence
+    from collections.abc import Generator, Iterable, Sequence
 
 USER: Final = "tester"
 PASSWORD: Final = "open-sesame"  # noqa: S105 - of a server that lives for one test run
@@ -40,6 +40,12 @@ _SETTINGS: Final = (
     "--shared_buffers=16MB",
     "--dynamic_shared_memory_type=mmap",  # in its folder, so that nothing remains elsewhere
 )
+_DROP_UNUSED: Final = r"""
+SELECT format('DROP DATABASE %I', datname) FROM pg_database
+WHERE datname IN ({names})
+    AND NOT EXISTS (SELECT FROM pg_stat_activity WHERE datid = pg_database.oid)
+\gexec
+"""
 
 
 def _programs() -> Path:
@@ -119,8 +125,14 @@ class PostgresNode:
     def new_database(self) -> str:
         """Create an empty database, and return its URL."""
         name = f"test_{uuid4().hex[:12]}"
-        self.sql(f"CREATE DATABASE {name}")
+        # The default strategy logs each page of the template, which takes twice as long.
+        self.sql(f"CREATE DATABASE {name} STRATEGY FILE_COPY")
         return self.url_of(name)
+
+    def drop_databases(self, urls: Iterable[str]) -> None:
+        """Drop databases of `new_database`, except those to which somebody is still connected."""
+        names = ", ".join(f"'{url.rpartition('/')[2]}'" for url in urls)
+        self.run_script(_DROP_UNUSED.format(names=names), self.url)
 
     def new_schema(self) -> str:
         """Create an empty schema, which is much quicker, and return a URL that uses it."""

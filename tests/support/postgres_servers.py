@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 import pytest
 from pgbouncer_node import behind_pgbouncer
@@ -12,19 +12,33 @@ from postgres_node import PostgresNode, new_postgres
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+_DROPPED_TOGETHER: Final = 10  # one call of psql costs more than dropping a database
+
 
 @pytest.fixture(scope="session")
 def postgres_server() -> Iterator[PostgresNode]:
     """The server of this process. A test that stops or pauses it lets it run again."""
     # Autovacuum would visit the database of each earlier test once a minute, to the end of the run.
-    with new_postgres(settings=["--autovacuum=off"]) as server:
+    # Whole pages in the log only help after a power cut, and each new database makes a checkpoint.
+    with new_postgres(settings=["--autovacuum=off", "--full_page_writes=off"]) as server:
         yield server
 
 
+@pytest.fixture(scope="session")
+def _used_databases() -> list[str]:
+    """The URLs that `postgres_url` has given to earlier tests, and has not yet dropped."""
+    return []
+
+
 @pytest.fixture
-def postgres_url(postgres_server: PostgresNode) -> str:
-    """The URL of an empty database."""
-    return postgres_server.new_database()
+def postgres_url(postgres_server: PostgresNode, _used_databases: list[str]) -> str:
+    """The URL of an empty database. It is dropped during a later test, because each takes 9 MB."""
+    if len(_used_databases) >= _DROPPED_TOGETHER:
+        postgres_server.drop_databases(_used_databases)
+        _used_databases.clear()
+    url = postgres_server.new_database()
+    _used_databases.append(url)
+    return url
 
 
 @pytest.fixture

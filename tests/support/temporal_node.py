@@ -35,6 +35,13 @@ _SETTINGS: Final = (
     # Or each namespace gets a worker inside of the server, which no test needs.
     "worker.enableScheduler=false",
     "worker.enableNamespaceBatcher=false",
+    # Each of these makes the server do more work for each task queue that a test has used.
+    "metrics.breakdownByTaskQueue=false",
+    "metrics.breakdownByPartition=false",
+    "metrics.breakdownByBuildID=false",
+    "matching.enableMigration=false",
+    # The server still finds a new namespace at once.
+    'system.namespaceCacheRefreshInterval="60s"',
     # Or a task can go to a worker that has just left, and wait for its timeout of 10 s.
     "frontend.enableCancelWorkerPollsOnShutdown=true",
     "frontend.WorkflowPauseEnabled=true",  # for `temporal workflow pause`
@@ -47,24 +54,34 @@ def _is_listening(port: int) -> bool:
 
 
 class TemporalNode:
-    """A server with the namespace "default". `address` is HOST:PORT."""
+    """A server with the namespace "default".
+
+    Attributes:
+        address: HOST:PORT.
+        namespaces: How many times `url_in_new_namespace` was called since the start.
+    """
 
     def __init__(self, variables: Mapping[str, str] | None = None) -> None:
         """Start it, with *variables* added to its environment."""
+        self._environment = {**os.environ, **(variables or {})}
+        self.start()
+
+    def start(self) -> None:
+        """Start it without data and at a new address, and wait until it serves."""
         program = shutil.which("temporal") or shutil.which(_INSTALLED)
         if program is None:
             raise FileNotFoundError("Temporal's server is not installed: run `make temporal`")
         with ExitStack() as stack:
             free = [stack.enter_context(socket.create_server(("127.0.0.1", 0))) for _ in range(3)]
             port, http, metrics = (str(held.getsockname()[1]) for held in free)
-        self.address: Final = f"127.0.0.1:{port}"
+        self.address: str = f"127.0.0.1:{port}"
+        self.namespaces = 0
         command = [program, "server", "start-dev", "--headless", "--ip", "127.0.0.1"]
         command += ["--port", port, "--http-port", http, "--metrics-port", metrics]
         command += [f"--dynamic-config-value={setting}" for setting in _SETTINGS]
-        environment = {**os.environ, **(variables or {})}
         with TemporaryFile() as log:
             self.process = subprocess.Popen(
-                command, env=environment, stdout=log, stderr=log, start_new_session=True
+                command, env=self._environment, stdout=log, stderr=log, start_new_session=True
             )
             # The pipe closes when this process ends, even by kill -9.
             self._guard = subprocess.Popen(
@@ -91,6 +108,7 @@ class TemporalNode:
         """Return the URL of a task queue in a namespace of its own, where no id is taken."""
         namespace = f"test-{uuid4().hex[:12]}"
         asyncio.run(self._register(namespace))
+        self.namespaces += 1
         return f"temporal://{self.address}/{namespace}/shop"
 
     async def _register(self, namespace: str) -> None:

@@ -10,20 +10,36 @@ import pytest
 from temporal_node import TemporalNode, new_temporal
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Iterable, Iterator
+    from collections.abc import AsyncIterator, Generator, Iterable, Iterator
 
     from temporalio.client import Client, WorkflowHistory
 
 # One thread and fewer garbage collections save a seventh of the server's processor time.
 _THRIFTY_GO: Final = {"GOMAXPROCS": "1", "GOGC": "300"}
+# Until the server ends, each namespace takes 4 MB of its memory, and some of its idle time.
+_MAX_NAMESPACES: Final = 60
+_SERVER: Final = pytest.StashKey[TemporalNode]()
 
 
 @pytest.fixture(scope="session")
-def temporal_server() -> Iterator[TemporalNode]:
+def temporal_server(pytestconfig: pytest.Config) -> Iterator[TemporalNode]:
     """The server of this process. Its tests share the ids of runs, so each takes new ones."""
     with new_temporal(_THRIFTY_GO) as server, pytest.MonkeyPatch.context() as patch:
         _shorten_pauses(patch)
+        pytestconfig.stash[_SERVER] = server
         yield server
+        del pytestconfig.stash[_SERVER]
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_teardown(item: pytest.Item, nextitem: pytest.Item | None) -> Generator[None]:
+    """Between two files, replace a server that has many namespaces with an empty one."""
+    yield
+    server = item.config.stash.get(_SERVER, None)
+    is_between_files = nextitem is not None and nextitem.path != item.path
+    if is_between_files and server is not None and server.namespaces > _MAX_NAMESPACES:
+        server.stop()
+        server.start()
 
 
 def _shorten_pauses(patch: pytest.MonkeyPatch) -> None:
