@@ -7,6 +7,7 @@ from typing import Any
 
 from opentelemetry.sdk.metrics import MeterProvider
 from opentelemetry.sdk.metrics.export import InMemoryMetricReader
+from opentelemetry.sdk.resources import Resource
 from waiting import eventually
 
 
@@ -15,7 +16,8 @@ class Meters:
 
     def __init__(self) -> None:
         self.reader = InMemoryMetricReader()
-        self.provider = MeterProvider([self.reader], shutdown_on_exit=False)
+        # The default resource is detected in threads, which a simulation would have to schedule.
+        self.provider = MeterProvider([self.reader], Resource.get_empty(), shutdown_on_exit=False)
 
     def points(self, name: str) -> dict[str, Any]:
         """Collect; return the points of a metric by the values of their attributes."""

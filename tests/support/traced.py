@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import override
 
+from opentelemetry.sdk.resources import Resource
 from opentelemetry.sdk.trace import ReadableSpan, SpanProcessor, TracerProvider
 from opentelemetry.sdk.trace.export import SimpleSpanProcessor
 from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanExporter
@@ -15,7 +16,8 @@ class Traced:
 
     def __init__(self) -> None:
         self._spans = InMemorySpanExporter()
-        self.provider = TracerProvider(shutdown_on_exit=False)
+        # The default resource is detected in threads, which a simulation would have to schedule.
+        self.provider = TracerProvider(resource=Resource.get_empty(), shutdown_on_exit=False)
         self.provider.add_span_processor(SimpleSpanProcessor(self._spans))
         self.tracer = self.provider.get_tracer("test")
         self._begun: list[Span] = []
