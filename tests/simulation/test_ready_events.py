@@ -186,6 +186,22 @@ def test_no_notice_is_missing_if_the_workers_of_a_pool_become_busy_and_idle(agre
     assert set(agreements) == {True}
 
 
+def test_no_notice_is_missing_if_a_router_takes_a_message_from_its_inbox(agreements):
+    async def scenario(sim):
+        pools = [await sim.system.spawn(Pool(Shop, size=2)) for _ in range(2)]
+        for pool in pools * 2:
+            pool.tell_nowait(Shop.nap())
+        under_way = running_world().under_way
+        cell = under_way.ready(None)[0].cell
+        # This is what the router does for the handlers that a restart waits for.
+        for item in cell.queue.take_matching(lambda _: True, 1):
+            cell.own_router.dispatch(item)
+        await asyncio.sleep(1)
+
+    assert simulate(scenario).error is None
+    assert set(agreements) == {True}
+
+
 @pytest.mark.parametrize("mailbox", [None, MemoryMailbox(5)], ids=["plain", "bounded"])
 def test_no_notice_is_missing_if_an_idle_actor_gets_a_message_back(agreements, mailbox):
     async def scenario(sim):
@@ -237,7 +253,7 @@ def test_a_search_tries_the_same_orders_if_it_keeps_no_ranks(monkeypatch, workfl
 
 
 def offered_faults(monkeypatch, faults, *, keeps):
-    """Return the faults that each step of a short default search was offered."""
+    """Return the faults that each step of a short search was offered."""
     offered = []
     now = FaultOffers.now
 
@@ -255,15 +271,29 @@ def offered_faults(monkeypatch, faults, *, keeps):
 
     with monkeypatch.context() as patches:
         patches.setattr(FaultOffers, "now", recording)
-        assert explore(scenario, 12, SEED, faults=faults).ok
+        assert explore(scenario, 12, SEED, strategy="random", faults=faults).ok
     return offered
 
 
 @pytest.mark.search
 def test_a_search_is_offered_the_same_faults_if_it_keeps_nothing_about_them(monkeypatch):
-    faults = Faults(6, partition=True, pause=2, slow=1, delay=1, lasting=1)
+    faults = Faults(6, partition=True, pause=2, slow=1, delay=1, lasting=0.01)
     from_kept = offered_faults(monkeypatch, faults, keeps=True)
     assert offered_faults(monkeypatch, faults, keeps=False) == from_kept
+
+
+def test_an_actor_can_be_isolated_once_its_pause_ends_although_no_message_has_changed():
+    async def scenario(sim):
+        shop = await sim.system.spawn(Shop)
+        shop.tell_nowait(Shop.count())
+        world = running_world()
+        options = world.under_way.ready(None)
+        world.injector.state.paused[shop.path] = None
+        assert not world.injector.offers(options)
+        world.injector.state.paused.clear()
+        assert {each.target for each in world.injector.offers(options)} == {shop.path}
+
+    assert explore(scenario, 1, faults=Faults(1, partition=True)).ok
 
 
 def calls_of_a_step(scenario):
