@@ -30,7 +30,7 @@ from durable.generated.random_workflows import (
     steady_workflows,
     workflows_with_parcels,
 )
-from effort import scaled
+from effort import sample, scaled
 from hypothesis import event, given, settings
 from hypothesis import strategies as st
 from lives import as_main, events_of, outsider, process
@@ -162,7 +162,7 @@ def fate_of(old: Node, new: Node, at: float, fields: FieldEdits = UNCHANGED) -> 
     return str(ended.value)
 
 
-@settings(max_examples=scaled(30), deadline=None)
+@settings(max_examples=sample(gate=30, campaign=60), deadline=None)
 @given(steady_workflows(), DEPLOY_TIMES, st.data())
 def test_after_any_edit_a_run_is_right_or_stuck_and_named_by_check(
     old: Node, at: float, data: st.DataObject
@@ -173,7 +173,7 @@ def test_after_any_edit_a_run_is_right_or_stuck_and_named_by_check(
     event(fate_of(old, new, at))
 
 
-@settings(max_examples=scaled(15), deadline=None)
+@settings(max_examples=sample(gate=15, campaign=25), deadline=None)
 @given(workflows_with_parcels(), DEPLOY_TIMES, field_edits())
 def test_after_any_change_of_fields_a_run_is_right_or_stuck_and_named_by_check(
     workflow: Node, at: float, fields: FieldEdits
@@ -265,7 +265,7 @@ def test_a_run_continues_with_a_new_timeout_around_the_cleanup_of_a_caught_bug()
     assert fate_of(guarded, Node("timeout", seconds=NEVER, parts=(guarded,)), 0.25) == "right"
 
 
-@settings(max_examples=scaled(15), deadline=None)
+@settings(max_examples=sample(gate=15, campaign=30), deadline=None)
 @given(steady_workflows() | looping_workflows(has_equal_branches=False), DEPLOY_TIMES, st.data())
 def test_after_a_tuning_a_run_continues(old: Node, at: float, data: st.DataObject) -> None:
     fate = fate_of(old, data.draw(edits_of(old, TUNINGS)), at)
@@ -328,7 +328,7 @@ def assert_that_a_version_continues(versions: list[Deployment]) -> None:
     assert ended.value
 
 
-@settings(max_examples=10, deadline=None)
+@settings(max_examples=sample(gate=10, campaign=25), deadline=None)
 @given(deployments())
 def test_the_last_version_that_has_passed_check_continues_a_run(versions: list[Deployment]) -> None:
     assert_that_a_version_continues(versions)
