@@ -80,9 +80,10 @@ def new_envelope(
     If the message is a subtask, or the ask of a persistent actor's handler, give it a stable id. If
     a durable step caused the message, record that in `step_cause`.
     """
-    if kind == "ask" and cell.system.inheritable_state_count and not is_subtask(message):
-        ask_ids = current_ask_ids(cell.system)
-        if ask_ids is not None and (options is None or not options.id):
+    may_have_ids = kind == "ask" and cell.system.inheritable_state_count
+    if may_have_ids and (ask_ids := current_ask_ids(cell.system)) is not None:
+        ask_ids.has_asked = True
+        if not is_subtask(message) and (options is None or not options.id):
             class_name = encoding_of(cell.system).values.name(type(message))
             key = ask_ids.id_for(cell.ref.path, class_name, key)
     unstored = unstored_work.get()

@@ -4,8 +4,14 @@ Encoding and decoding cost several times as much as JSON, and most messages chan
 handler may change its state in place, so neither identity nor `==` shows a change. A `Snapshot`
 does, in a fraction of the time.
 
-Invariant: a state that has no snapshot, because a part hides its content, is encoded and decoded
-for each message.
+Invariants:
+
+* A state that has no snapshot, because a part hides its content, is encoded and decoded for each
+  message.
+* Between two messages, the state shares no mutable object with a message or a reply. A snapshot
+  cannot see such an object, because its content may be equal and `save_state` may return a copy.
+  So we look for the parts of the handled message in the instance itself. We do not see the
+  messages that the handler exchanges with other actors, so after those we always reload.
 """
 
 from __future__ import annotations
@@ -13,6 +19,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final, final
 
 from effactor.actors._actor import Actor
+from effactor_interpreters.storage.values import shares_mutable_part
 
 if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.cell import Cell
@@ -55,14 +62,21 @@ class ObjectState:
         await self.reset()
         self._snapshot = self._values.snapshot(await self._saved())
 
-    async def accept_changes(self) -> None:
-        """Serialize the state again if a handler may have changed it. May raise `Unencodable`."""
+    async def accept_changes(self, message: object, *, has_exchanged_objects: bool) -> None:
+        """Serialize the state again if a handler may have changed it. May raise `Unencodable`.
+
+        Args:
+            message: What the handler has received.
+            has_exchanged_objects: Whether it has sent or received others, without encoding them.
+        """
         state = await self._saved()
         if not _matches(self._snapshot, state):
             self.text = self._values.dumps(state)
-            # Reload the state, as a restart would, so that it shares no objects with any message.
-            await self.reset()
-            self._snapshot = self._values.snapshot(await self._saved())
+        elif not (has_exchanged_objects or shares_mutable_part(self._cell.actor, message)):
+            return
+        # Reload the state, as a restart would, so that it shares no objects with any message.
+        await self.reset()
+        self._snapshot = self._values.snapshot(await self._saved())
 
     async def refuse_changes_of_hooks(self) -> None:
         """Reload a stored state after the hooks of a start, and raise if that undoes a change.

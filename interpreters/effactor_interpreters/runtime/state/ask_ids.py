@@ -38,9 +38,14 @@ _LENGTH: Final = len(_PREFIX) + 32
 
 @final
 class AskIds:
-    """Numbers the asks of one call of a handler."""
+    """Numbers the asks of one call of a handler.
+
+    Attributes:
+        has_asked: Whether the handler has made an ask, also one with an id from elsewhere.
+    """
 
     def __init__(self, handled: list[str]) -> None:
+        self.has_asked: bool = False
         self._handled = handled
         self._counts = Counter[tuple[str, ...]]()
         self._by_key_of_retry: dict[StepKey, str] = {}
@@ -60,7 +65,7 @@ class AskIds:
 
 
 @contextmanager
-def numbering_asks(envelope: MessageEnvelope, digest: str) -> Generator[None]:
+def numbering_asks(envelope: MessageEnvelope, digest: str) -> Generator[AskIds]:
     """Give ids to the asks that the handler of *envelope* makes within the block.
 
     *digest* is that of the message. A user may choose an id again for other content, once the actor
@@ -68,10 +73,11 @@ def numbering_asks(envelope: MessageEnvelope, digest: str) -> Generator[None]:
     """
     system = envelope.cell.system
     content = digest if envelope.is_id_chosen else ""
-    envelope.ask_ids = AskIds([envelope.cell.ref.path, envelope.id, content])
+    ask_ids = AskIds([envelope.cell.ref.path, envelope.id, content])
+    envelope.ask_ids = ask_ids
     system.inheritable_state_count += 1  # this turns off the asks without an envelope
     try:
-        yield
+        yield ask_ids
     finally:
         system.inheritable_state_count -= 1
 

@@ -33,6 +33,7 @@ The modules:
 * `omitted`: the placeholder for a part of an exception that could not be stored
 * `digests`: what a value's hash covers, which decides when two arguments count as the same
 * `snapshots`: tells whether a value has changed, without encoding it
+* `aliases`: tells whether two objects hold the very same mutable part
 * `display`: a stored value as text for readers, without its class and its hidden fields
 
 Invariants:
@@ -54,6 +55,7 @@ or that it belongs to a field which this release ignores).
 
 from __future__ import annotations
 
+from effactor_interpreters.storage.values.aliases import shares_mutable_part
 from effactor_interpreters.storage.values.class_names import is_loaded, unloaded_modules
 from effactor_interpreters.storage.values.digests import is_same_digest
 from effactor_interpreters.storage.values.display import shown
@@ -70,6 +72,7 @@ __all__ = [
     "is_loaded",
     "is_same_digest",
     "is_too_new",
+    "shares_mutable_part",
     "shown",
     "unloaded_modules",
 ]

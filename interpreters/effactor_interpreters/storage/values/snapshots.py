@@ -144,7 +144,7 @@ class _OfObjects:
             containers = {
                 cls: unvisited
                 for cls, group in groups.items()
-                if not _is_leaf(cls) and (unvisited := self._visit(group))
+                if not is_leaf(cls) and (unvisited := self._visit(group))
             }
             inner, outline = _parts_of(containers)
             self._levels.append(_Level(parts, groups, containers, outline))
@@ -188,7 +188,7 @@ class _OfObjects:
             return None
         replacements: dict[int, object] = {}
         for cls, group in _by_class(parts).items():
-            if _is_leaf(cls):
+            if is_leaf(cls):
                 if not _are_same_leaves(cls, level.groups[cls], group):
                     return None
                 continue
@@ -225,7 +225,8 @@ def _are_identical(first: list[object], second: list[object]) -> bool:
     return len(first) == len(second) and all(map(is_, first, second, strict=True))
 
 
-def _is_leaf(cls: type[Any]) -> bool:
+def is_leaf(cls: type[Any]) -> bool:
+    """Return whether the instances of *cls* have no stored part that can change."""
     return cls in _SAME_IF_EQUAL or cls in _SAME_IF_SHOWN_ALIKE or issubclass(cls, _STORED_BY_NAME)
 
 
@@ -279,7 +280,7 @@ def _attributes_lister(cls: Any) -> ListParts:
     in_class = [
         field.name
         for field in declared_fields(cls) or ()
-        if not _is_leaf(class_of(members.get(field.name))) and tuple not in cls.__mro__
+        if not is_leaf(class_of(members.get(field.name))) and tuple not in cls.__mro__
     ]
     names = list(dict.fromkeys([*slots_of(cls), *in_class]))
     if issubclass(cls, BaseException):
