@@ -166,6 +166,52 @@ def test_no_message_overtakes_one_that_needs_the_event_loop(home: ActorSystem, b
     assert busy.handled() == [1, 2, 3, 4]
 
 
+def release_loop_after_thread(busy: Busy, gate: Gate, loop: Gate) -> None:
+    """Open *gate*, and then *loop* once the actor's thread has done all that it may do."""
+    run = busy.run
+    gate.is_open.set()
+    block_until(lambda: run._is_asleep or run.future.done())
+    loop.is_open.set()
+
+
+def test_a_handler_that_replies_to_a_task_waits_for_its_callback(
+    home: ActorSystem, busy: Busy
+) -> None:
+    call_soon = busy.run.cell.system.loop.call_soon_threadsafe
+    gate = Gate()
+
+    async def ask() -> None:
+        busy.ref.ask_nowait(Do(lambda me: (gate(), call_soon(me.seen.append, "callback"))))
+
+    home.block_on(ask())
+    assert gate.is_reached.wait(TIMEOUT)
+    busy.ref.tell_threadsafe(1)
+    release_loop_after_thread(busy, gate, hold_loop(home))
+    assert busy.handled() == ["callback", 1]
+
+
+@pytest.mark.parametrize("way", ["tell_threadsafe", "ask_threadsafe"])
+def test_a_handler_that_sends_through_the_loop_waits_for_its_callback(
+    home: ActorSystem, busy: Busy, way: str
+) -> None:
+    other = Busy(home)
+    call_soon = busy.run.cell.system.loop.call_soon_threadsafe
+
+    def work(actor: Keeper) -> None:
+        call_soon(actor.seen.append, "callback")
+        other.ref.tell_threadsafe(0, options=SendOptions())
+
+    gate = busy.hold()
+    reply = getattr(busy.ref, way)(Do(work))
+    busy.ref.tell_threadsafe(1)
+    loop = hold_loop(home)
+    was_answered: list[bool] = []
+    call_soon(lambda: was_answered.append(reply is not None and reply.done()))
+    release_loop_after_thread(busy, gate, loop)
+    assert busy.handled() == ["callback", 1]
+    assert was_answered == [False]
+
+
 def test_a_message_of_the_loop_stays_behind_appended_ones(home: ActorSystem, busy: Busy) -> None:
     gate = busy.hold()
     busy.ref.tell_threadsafe(1)

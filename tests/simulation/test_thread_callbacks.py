@@ -94,12 +94,29 @@ def test_tells_keep_their_order_around_a_callback_that_tells() -> None:
     assert in_thread(send) == {"callback 1 2 3", "1 callback 2 3"}
 
 
-def test_a_reply_to_a_thread_passes_the_callback_of_its_handler() -> None:
+@pytest.mark.parametrize(
+    ("ask", "may_pass"),
+    [
+        (lambda stage: stage.ref.ask_threadsafe(0).result(), True),
+        (lambda stage: stage.system.block_on(stage.ref.ask(0)), True),
+        (lambda stage: stage.system.block_on(stage.ref.ask(0, timeout=5)), False),
+    ],
+)
+def test_a_reply_to_a_thread_passes_the_callback_of_its_handler(ask: Any, may_pass: bool) -> None:
     def send(stage: Stage) -> None:
-        stage.ref.ask_threadsafe(0).result()
+        ask(stage)
         stage.log.append("reply")
 
-    assert in_thread(send) == {"callback reply", "reply callback"}
+    passing = {"reply callback"} if may_pass else set()
+    assert in_thread(send) == {"callback reply", *passing}
+
+
+def test_the_next_message_passes_a_callback_although_block_on_has_asked() -> None:
+    def send(stage: Stage) -> None:
+        stage.system.block_on(stage.ref.ask(0))
+        stage.system.block_on(stage.ref.ask("next"))
+
+    assert in_thread(send) == {"callback next", "next callback"}
 
 
 def test_a_reply_to_a_task_stays_behind_the_callback_of_its_handler() -> None:

@@ -24,6 +24,9 @@ Invariants:
   still cancel the message or stop the actor, and in a simulation it always could.
 * No thread appends while a thread's earlier message to this actor is on its way through the event
   loop. `from_threads.py` sees to that, and ends the run if a cancellation is on that way.
+* If a handler's reply or one of its messages is on its way through the event loop, the thread waits
+  for that before it takes the next message or answers a thread. So it passes a handler's callback
+  only if that handler has left nothing else to the event loop.
 * A sending thread takes no lock. A signal handler could interrupt it, and wait for a shutdown.
 * A simulation has no runs. It chooses when each message begins, so it also tries "at once".
   Its `ThreadCallbacks` tries the orders in which a run passes a callback of the event loop.
@@ -128,6 +131,7 @@ class ThreadRun(ThreadTurn):
         self._is_open = True
         self._has_collected_all = False
         self._held_back: object = None  # the first item from the event loop's current step
+        self._waits_for_loop = False  # the event loop has yet to finish the last message
         self._is_asleep = False
         self._wake_ups: SimpleQueue[None] = SimpleQueue()
         if len(items) > 1:
@@ -176,6 +180,11 @@ class ThreadRun(ThreadTurn):
 
     def _release(self) -> None:
         self._held_back = None
+        self._wake_thread()
+
+    def _finish_on_loop(self, envelope: MessageEnvelope, answer: object) -> None:
+        _finish(envelope, answer)
+        self._waits_for_loop = False
         self._wake_thread()
 
     def close(self) -> None:
@@ -232,7 +241,7 @@ class ThreadRun(ThreadTurn):
                     break
                 if not items:
                     self._collect_appended()
-                if items and items[0] is not self._held_back:
+                if self._may_take_first():
                     handler = handler_in_run(cell, items[0])
                     if handler is None:
                         break
@@ -266,20 +275,28 @@ class ThreadRun(ThreadTurn):
     def _has_item(self) -> bool:
         with self._lock:
             self._collect_appended()
-            return bool(self._items) and self._items[0] is not self._held_back
+            return self._may_take_first()
+
+    def _may_take_first(self) -> bool:
+        items = self._items
+        return bool(items) and items[0] is not self._held_back and not self._waits_for_loop
 
     def _try_finish(self, envelope: MessageEnvelope, answer: object) -> bool:
         """Finish the current message. Return False if it must be handed back."""
         with self._lock:
-            if not self._is_open:
+            has_sent = bool(self.sends_on_their_way)
+            is_for_thread = isinstance(envelope.reply, Future)
+            if not self._is_open or (is_for_thread and has_sent):
                 return False
             self.envelope = None
-            if envelope.reply is None or isinstance(envelope.reply, Future):
+            if is_for_thread or (envelope.reply is None and not has_sent):
                 _finish(envelope, answer)
             else:
-                # Only the event loop may settle this reply. It does so before it sees the run end.
+                # The event loop finishes the message before it sees the run end.
+                self._waits_for_loop = True
+                finish = partial(self._finish_on_loop, envelope, answer)
                 with suppress(RuntimeError):  # the loop is closed, so nobody waits any more
-                    self._world.from_thread("a reply", partial(_finish, envelope, answer))
+                    self._world.from_thread("a reply", finish)
         return True
 
 

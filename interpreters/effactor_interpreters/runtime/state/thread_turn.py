@@ -92,6 +92,7 @@ class ThreadTurn:
         cell: The actor, or the worker of a pool, or the cell of one overlapping handler.
         envelope: The message that is being handled. None in a hook.
         thread: The id of the thread, while it runs the function. Otherwise None.
+        sends_on_their_way: A token for each message of the thread that has yet to reach the loop.
         future: The executor's future. The dispatcher sets it, and `end` removes it.
     """
 
@@ -101,6 +102,7 @@ class ThreadTurn:
         self.cell: Cell = cell
         self.envelope: MessageEnvelope | None = envelope
         self.thread: int | None = None
+        self.sends_on_their_way: set[object] = set()
         self._initial_variables = copy_context()
         self._of_actor = cell.extras.thread_variables or ThreadVariables()
         cell.extras.thread_variables = self._of_actor

@@ -102,14 +102,12 @@ def block_on(
         if turn is not None and turn.cell.system is system:
             return turn.wait_for(lambda: work)
         system.parts.get(OwnLoop).start_if_needed(start, shut_down)
-        # A simulation keeps the task, unless the ask could get ahead of a callback without it.
-        keeps_task = system.world.is_simulated and not system.world.simulates_callback_of_thread()
-        ask = None if keeps_task else take_ask_call(work)
+        ask = take_ask_call(work)
         if ask is not None:
             reply = ask.try_send(system)
             if reply is not None:
                 return cast("A", block_for_reply(system, reply))
-            work = ask.coroutine()
+            work = ask.coroutine(system)
         return _await_in_task(system, lambda: work)
     except KeyboardInterrupt, SystemExit:
         raise  # a signal has interrupted the wait, so the event loop may be starting the work now

@@ -4,6 +4,9 @@
 set, so that it returns its arguments and does nothing else. If the ask needs the event loop after
 all, we make an equal coroutine.
 
+A simulation has no runs. It keeps the task, unless the ask could get ahead of a waiting callback.
+It marks that task, so that the reply may still get ahead of a later callback.
+
 Rejected:
 
 * Reading the arguments from the frame of the coroutine. A renamed parameter would break that.
@@ -12,11 +15,12 @@ Rejected:
 
 from __future__ import annotations
 
+from asyncio import current_task
 from contextvars import Context
 from functools import partial
 from inspect import CORO_CREATED, getcoroutinestate
 from types import CoroutineType
-from typing import TYPE_CHECKING, Any, NamedTuple, cast
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
 
 from effactor.actors._ref import ActorRef, instead_of_ask
 from effactor_interpreters.runtime.lifecycle.shutdown import has_deadline_ahead
@@ -35,6 +39,8 @@ if TYPE_CHECKING:
     from effactor.actors._envelope import SendOptions
     from effactor_interpreters.runtime.state.system import System
 
+_REPLACES_RUN_MARK: Final = "__effactor_replaces_run__"
+
 
 class AskCall(NamedTuple):
     """A call of `ActorRef.ask` that has sent nothing."""
@@ -44,19 +50,39 @@ class AskCall(NamedTuple):
     timeout: Duration | None
     options: SendOptions | None
 
-    def coroutine(self) -> Awaitable[Any]:
+    def coroutine(self, system: System) -> Awaitable[Any]:
+        """Return a coroutine that makes this call on the event loop of *system*."""
+        cell = self._direct_receiver(system) if system.world.is_simulated else None
+        if cell is not None and could_be_in_run(cell, self.message):
+            return self._ask_in_marked_task()
         return self.ref.ask(self.message, timeout=self.timeout, options=self.options)
+
+    async def _ask_in_marked_task(self) -> Any:
+        setattr(current_task(), _REPLACES_RUN_MARK, True)
+        return await self.ref.ask(self.message)
 
     def try_send(self, system: System) -> Future[Any] | None:
         """Append the ask to the run of an actor of *system*. Return None if nothing was sent."""
+        cell = self._direct_receiver(system)
+        if cell is None:
+            return None
+        if system.world.simulates_callback_of_thread() and could_be_in_run(cell, self.message):
+            return ask_from_thread(cell, self.message, None)
+        return try_ask_directly(cell, self.message)
+
+    def _direct_receiver(self, system: System) -> Cell | None:
+        """Return the receiver, unless the ask needs the event loop for its address or options."""
         cell = self.ref._binding
         if not isinstance(cell, Cell) or cell.system is not system:
             return None
         if self.timeout is not None or system.ask_timeout is not None or self.options is not None:
             return None
-        if system.world.is_simulated and could_be_in_run(cell, self.message):
-            return ask_from_thread(cell, self.message, None)
-        return try_ask_directly(cell, self.message)
+        return cell
+
+
+def replaces_run(task: object) -> bool:
+    """Return whether *task* makes an ask that a live `block_on` could have appended to a run."""
+    return hasattr(task, _REPLACES_RUN_MARK)
 
 
 def take_ask_call(work: object) -> AskCall | None:

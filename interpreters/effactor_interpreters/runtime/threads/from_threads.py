@@ -61,6 +61,7 @@ if TYPE_CHECKING:
     from effactor.actors._envelope import MessageKind, SendOptions
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.mailbox import MessageQueue
+    from effactor_interpreters.runtime.state.thread_turn import ThreadTurn
 
 _LOOP_CLOSED: Final = "cannot be reached: the event loop of its system is closed"
 
@@ -390,12 +391,6 @@ def could_skip_loop(callback: object) -> bool:
     return could_be_in_run(send._cell, send._message)
 
 
-def is_awaited_by_thread(reply: object) -> bool:
-    """Return whether *reply* is the future of an ask for which `could_skip_loop` is true."""
-    callbacks: list[tuple[object, object]] = getattr(reply, "_callbacks", None) or []
-    return any(could_skip_loop(getattr(each, "__self__", None)) for each, _context in callbacks)
-
-
 def _forward_cancellation(
     cell: Cell, asking: weakref.ref[_AskFromThread], future_for_thread: Future[Any]
 ) -> None:
@@ -422,12 +417,13 @@ def _forward_cancellation(
 def _call_on_actor_loop(
     cell: Cell, what: str, message: object, function: Callable[[], None]
 ) -> None:
+    token = object()
     turn = turn_of_thread()
     if turn is not None and turn.cell.system is cell.system:
-        function = partial(_call_as, turn.cell, turn.envelope, function)
+        turn.sends_on_their_way.add(token)
+        function = partial(_call_as, turn, token, turn.envelope, function)
     queue = cell.queue
     if queue is not None and queue.has_own_thread:
-        token = object()
         queue.on_their_way.add(token)
         function = partial(_arrive, queue, token, function)
     try:
@@ -443,7 +439,12 @@ def _arrive(queue: MessageQueue, token: object, send: Callable[[], None]) -> Non
         queue.on_their_way.discard(token)
 
 
-def _call_as(sender: Cell, cause: MessageEnvelope | None, function: Callable[[], None]) -> None:
+def _call_as(
+    turn: ThreadTurn, token: object, cause: MessageEnvelope | None, function: Callable[[], None]
+) -> None:
     """Send in the name of a handler. In a `ThreadRun`, its thread may be at a later message."""
-    with acting_as(sender), attributed_to_message(sender, cause):
-        function()
+    try:
+        with acting_as(turn.cell), attributed_to_message(turn.cell, cause):
+            function()
+    finally:
+        turn.sends_on_their_way.discard(token)

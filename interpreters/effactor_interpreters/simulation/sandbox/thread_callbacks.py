@@ -15,16 +15,14 @@ Invariants:
 
 from __future__ import annotations
 
+from asyncio import Task
 from typing import TYPE_CHECKING, final
 
 from effactor_interpreters.runtime.state.handler_outcomes import WORK
 from effactor_interpreters.runtime.state.thread_run import could_be_in_run, may_have_run
 from effactor_interpreters.runtime.state.thread_turn import ThreadTurn, turn_of_thread
-from effactor_interpreters.runtime.threads.from_threads import (
-    could_skip_loop,
-    is_awaited_by_thread,
-    is_message,
-)
+from effactor_interpreters.runtime.system.block_on_ask import replaces_run
+from effactor_interpreters.runtime.threads.from_threads import could_skip_loop, is_message
 from effactor_interpreters.simulation.events.events import ReplyProxy
 
 if TYPE_CHECKING:
@@ -67,10 +65,12 @@ class ThreadCallbacks:
         waiting.append(handle)
         return True
 
-    def is_passing(self, function: object) -> bool:
+    def is_passing(self, function: object, args: tuple[object, ...]) -> bool:
         """Return whether one of effactor's callbacks does what a `ThreadRun` does in its thread."""
         if not self._may_pass():
             return False
+        if len(args) == 1 and issubclass(type(args[0]), Task):
+            return replaces_run(args[0])  # the task has ended, and the callback wakes its thread
         owner = getattr(function, "__self__", None)
         return _ends_in_run(owner) if isinstance(owner, ThreadTurn) else could_skip_loop(owner)
 
@@ -79,8 +79,19 @@ class ThreadCallbacks:
         turn = cell.extras.thread_turn if self._may_pass() else None
         return turn is not None and _ends_in_run(turn)
 
+    def may_resume(self, task: object) -> bool:
+        """Return whether *task* only takes a reply to a thread, and may pass a callback now."""
+        return self._may_pass() and replaces_run(task)
+
     def _may_pass(self) -> bool:
         return bool(self._waiting) and any(each.may_be_passed for each in self.waiting())
+
+
+def _is_for_thread(reply: object) -> bool:
+    """Return whether *reply* is the future of an ask that a thread could have appended to a run."""
+    callbacks: list[tuple[object, object]] = getattr(reply, "_callbacks", None) or []
+    waiters = (getattr(each, "__self__", None) for each, _context in callbacks)
+    return any(could_skip_loop(each) or replaces_run(each) for each in waiters)
 
 
 def _ends_in_run(turn: ThreadTurn) -> bool:
@@ -93,7 +104,7 @@ def _ends_in_run(turn: ThreadTurn) -> bool:
     if not future.done() or future.cancelled() or future.exception() is not None:
         return False
     reply = envelope.reply
-    if reply is not None and not (type(reply) is ReplyProxy and is_awaited_by_thread(reply.asked)):
+    if reply is not None and not (type(reply) is ReplyProxy and _is_for_thread(reply.asked)):
         return False
     is_value = not isinstance(future.result(), WORK)
     return is_value and envelope.is_simple and could_be_in_run(cell, envelope.message)
