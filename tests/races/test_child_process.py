@@ -37,6 +37,24 @@ def test_a_child_that_hangs_and_ignores_signals_is_killed() -> None:
         os.kill(pid, 0)
 
 
+def test_an_idle_child_that_has_missed_the_signal_exits_by_itself(
+    monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
+    real_exit = os._exit
+
+    def noted_exit(status: int) -> None:
+        (tmp_path / "exited").touch()
+        real_exit(status)
+
+    def work(*_: object) -> None:
+        signal.signal(signal.SIGTERM, signal.SIG_IGN)
+        monkeypatch.setattr(os, "_exit", noted_exit)
+
+    with closing(ChildProcess(work, TIMEOUT)) as child:
+        list(child.run(None))
+    assert (tmp_path / "exited").exists()
+
+
 def failure_of(end: Callable[[], None]) -> str:
     with closing(ChildProcess[None, None](lambda *_: end(), TIMEOUT)) as child:
         with pytest.raises(ChildFailed) as first:

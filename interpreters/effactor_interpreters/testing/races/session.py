@@ -33,7 +33,7 @@ import threading
 import unittest
 from collections import Counter
 from collections.abc import Callable, Generator, Sequence
-from contextlib import ExitStack, closing, contextmanager
+from contextlib import ExitStack, closing, contextmanager, suppress
 from contextvars import copy_context
 from dataclasses import dataclass, field, replace
 from functools import partial
@@ -45,6 +45,7 @@ from typing import Any, Final, NoReturn, TypeAlias
 import pytest
 
 from effactor_interpreters.simulation.choices.servers import ServerUrl
+from effactor_interpreters.simulation.sandbox.guard import guarded
 from effactor_interpreters.testing.options import folder_of_pages, ini_settings, races_urls
 from effactor_interpreters.testing.races.capture import django_support
 from effactor_interpreters.testing.races.capture.child_process import (
@@ -205,6 +206,8 @@ class RaceSession:
         self._has_begun = not self._config.option.collectonly
         self._is_selection = is_selection(session)
         self._shared.watch()
+        if self._has_begun:
+            _prepare_patches()
 
     # ------------------------------------------------------------ hooks around each test
 
@@ -526,6 +529,15 @@ class RaceSession:
         )
         for text, markup in summary.lines():
             terminalreporter.write_line(text, **({markup: True} if markup else {}))
+
+
+def _prepare_patches() -> None:
+    """Let the simulator search all modules for the functions that it replaces.
+
+    The child processes inherit the result. Otherwise each of them would repeat that search.
+    """
+    with suppress(RuntimeError), guarded():  # a child gets the same error, and reports it
+        pass
 
 
 def _has_failed(item: pytest.Item) -> bool:

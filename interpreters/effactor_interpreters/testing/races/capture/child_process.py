@@ -54,6 +54,14 @@ A grandchild has a shorter timeout, and therefore a shorter grace period. So the
 kill the grandchild before we kill the child.
 """
 
+_NO_MORE_JOBS = b""
+"""The message that ends an idle child.
+
+SIGTERM is not enough for that. Python runs a handler some time after its signal, and a child that
+begins to read its pipe in between would wait out its grace period. That happens often if a thread
+other than the main thread has forked, as under Starlette's `TestClient`.
+"""
+
 _POLL_INTERVAL = 0.005
 """Seconds between checks of whether a child that has closed its pipe has exited."""
 
@@ -210,6 +218,7 @@ class ChildProcess(Generic[Given, Message]):
         kill(self._pid, signal.SIGTERM)
         # Reading fails once the child has exited, which may happen in the middle of a message.
         with suppress(EOFError, OSError):
+            self._pipe.send_bytes(_NO_MORE_JOBS)
             while self._pipe.poll(self._timeout * _GRACE_SHARE):
                 self._pipe.recv_bytes()
         kill(self._pid, signal.SIGKILL)
@@ -223,8 +232,8 @@ def _serve(pipe: Connection, work: Callable[[Given, Callable[[Message], None]], 
         isolate_child({pipe.fileno()}, may_change_files=True)
         pipe.send(None)
         warnings.simplefilter("ignore")
-        while True:  # until the parent sends SIGTERM or closes the pipe
-            given = pipe.recv()
+        while (job := pipe.recv_bytes()) != _NO_MORE_JOBS:
+            given = pickle.loads(job)  # noqa: S301 - it comes from our own parent
             pipe.send(_end_of(partial(work, given, pipe.send)))
     finally:
         os._exit(0)
