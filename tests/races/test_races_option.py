@@ -443,7 +443,7 @@ def test_a_session_that_has_raced_nothing_fails_and_says_why(session: Session) -
 def test_without_the_option_nothing_of_it_is_loaded(tmp_path: Path) -> None:
     test = "import sys\ndef test_it(): assert not [m for m in sys.modules if '.races' in m]"
     (tmp_path / "test_it.py").write_text(test, encoding="utf-8")
-    assert output_of(tmp_path).endswith("exit status 0")
+    subprocess.run(command(), cwd=tmp_path, env=os.environ | ENVIRONMENT, check=True)
 
 
 # ---------------------------------------------------------------- small apps, in shared sessions

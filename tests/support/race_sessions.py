@@ -4,33 +4,33 @@ from __future__ import annotations
 
 import os
 import re
-import subprocess
 from typing import TYPE_CHECKING
 
 from plugin_sessions import AUTO
-from sessions import ENVIRONMENT, PYTEST, plugin_options
+from sessions import ENVIRONMENT, PYTEST, WARM_PYTEST, plugin_options
+from warm_python import WarmPython
 
 if TYPE_CHECKING:
     from pathlib import Path
 
 
+_WARM_PYTHON = WarmPython("pytest", "effactor_interpreters.testing.races.session")
+
+
+def _options() -> tuple[str, ...]:
+    return "-c", os.devnull, "--rootdir=.", "--confcutdir=.", *plugin_options(), *AUTO
+
+
 def command(*arguments: str) -> list[str]:
     """Return the command line of a session that reads no configuration."""
-    options = "-c", os.devnull, "--rootdir=.", "--confcutdir=.", *plugin_options(), *AUTO
-    return [*PYTEST, *options, *arguments]
+    return [*PYTEST, *_options(), *arguments]
 
 
 def output_of(folder: Path, *arguments: str, **variables: str) -> str:
     """Run a session, and return what it prints, with its exit status at the end."""
-    result = subprocess.run(
-        command(*arguments),
-        cwd=folder,
-        # In CI, pytest would repeat each report in its short summary.
-        env=os.environ | ENVIRONMENT | {"CI": "", "BUILD_NUMBER": ""} | variables,
-        capture_output=True,
-        text=True,
-        check=False,
-    )
+    # In CI, pytest would repeat each report in its short summary.
+    variables = os.environ | ENVIRONMENT | {"CI": "", "BUILD_NUMBER": ""} | variables
+    result = _WARM_PYTHON.run([*WARM_PYTEST, *_options(), *arguments], folder, variables)
     print(result.stdout, result.stderr)  # noqa: T201 - for the report of a failure
     return f"{result.stdout}{result.stderr}exit status {result.returncode}"
 

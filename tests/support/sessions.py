@@ -10,8 +10,13 @@ from pathlib import Path
 MODULE = "effactor_interpreters.testing.plugin"
 USED = ("asyncio", "hypothesispytest", "xdist")
 
-PYTEST = (sys.executable, str(Path(__file__).with_name("quick_pytest.py")))
+_QUICK_PYTEST = str(Path(__file__).with_name("quick_pytest.py"))
+
+PYTEST = (sys.executable, _QUICK_PYTEST)
 """The command for a session in another process. It ends sooner than `python -m pytest`."""
+
+WARM_PYTEST = (_QUICK_PYTEST, "-Wignore:Module already imported:pytest.PytestAssertRewriteWarning")
+"""The same for a `WarmPython`, which has imported the modules that `plugin_options` names."""
 
 # With it, pytest does not look through all that is installed, in each process of a session.
 ENVIRONMENT = {"PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}

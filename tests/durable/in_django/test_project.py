@@ -21,8 +21,9 @@ from durable.marked_secrets import MARK, excerpt_with_mark
 from effort import SEED, scaled
 from fragments import file_of
 from race_sessions import kinds_in, table_in
-from sessions import ENVIRONMENT, PYTEST, plugin_options
+from sessions import ENVIRONMENT, WARM_PYTEST, plugin_options
 from waiting import TIMEOUT, block_until
+from warm_python import WarmPython
 
 from effactor_interpreters.storage.django_databases import url_of
 from effactor_interpreters.storage.postgres.url import PostgresUrl
@@ -37,6 +38,12 @@ EAGER_TESTS: Final = str(FOLDER / "with_eager_worker.py")
 SQLITE: Final = {"ENGINE": "django.db.backends.sqlite3", "NAME": "shop.db"}
 POOL: Final = {"OPTIONS": {"pool": {"min_size": 1, "max_size": 5}}}
 PRELUDE: Final = "from effactor.django import durable; from shop.workflows import *; "
+# Workers and servers are new processes, so the imports are also tested in their real order.
+WARM_PYTHON: Final = WarmPython(
+    *("django.core.management", "django.db.migrations", "django.urls", "asyncpg", "pytest"),
+    *("click", "effactor_interpreters.durable.interpreter"),
+    *("effactor_interpreters.durable.sql.engine", "effactor_interpreters.storage.postgres"),
+)
 INBOX_SETTINGS: Final = """
 from settings import *
 
@@ -87,17 +94,10 @@ class Project:
         self.variables["SHOP_DATABASE"] = json.dumps(database)
 
     def run(self, *arguments: str, status: int = 0) -> str:
-        return self.output_of([sys.executable, "-m", *arguments], status)
+        return self.output_of(["-m", *arguments], status)
 
-    def output_of(self, command: list[str], status: int) -> str:
-        done = subprocess.run(
-            command,
-            cwd=self.folder,
-            env=self.variables,
-            capture_output=True,
-            text=True,
-            check=False,
-        )
+    def output_of(self, arguments: list[str], status: int) -> str:
+        done = WARM_PYTHON.run(arguments, self.folder, self.variables)
         assert done.returncode == status, done.stdout + done.stderr
         return done.stdout + done.stderr
 
@@ -133,7 +133,7 @@ def project(tmp_path: Path) -> Iterator[Project]:
 def run_tests(project: Project, file: str, *arguments: str, status: int = 0) -> str:
     options = "-c", os.devnull, f"--rootdir={project.folder}", f"--confcutdir={FOLDER}"
     plugins = *plugin_options(), "-p", "django", "--asyncio-mode=auto"
-    command = [*PYTEST, "-q", *options, *plugins, str(FOLDER / file), *arguments]
+    command = [*WARM_PYTEST, "-q", *options, *plugins, str(FOLDER / file), *arguments]
     return project.output_of(command, status)
 
 
