@@ -47,6 +47,13 @@ class Logger(Actor[Any], dispatcher="thread"):
 
 
 def orders(play: Callable[[Stage], Awaitable[object]]) -> set[str]:
+    """Return the logs that a search finds, which must not depend on its `order`."""
+    seen = orders_with("any", play)
+    assert orders_with("asyncio", play) == seen
+    return seen
+
+
+def orders_with(order: Any, play: Callable[[Stage], Awaitable[object]]) -> set[str]:
     seen: set[str] = set()
 
     async def scenario(sim: Simulation) -> None:
@@ -56,7 +63,7 @@ def orders(play: Callable[[Stage], Awaitable[object]]) -> set[str]:
         await asyncio.sleep(1)
         seen.add(" ".join(stage.log))
 
-    verdict = explore(scenario, 150)
+    verdict = explore(scenario, 150, order=order)
     assert verdict.ok, verdict
     return seen
 
