@@ -45,7 +45,8 @@ def _mutable_parts(value: object) -> set[int]:
     frozen_attributes: set[int] = set()
     for level in _levels([value]):
         for identity, part in level.items():
-            if _is_frozen(type(part)):
+            cls: Any = type(part)  # mypy does not know that a class is hashable
+            if _is_frozen(cls):
                 frozen_attributes.add(id(getattr(part, "__dict__", None)))
             else:
                 mutable.add(identity)
