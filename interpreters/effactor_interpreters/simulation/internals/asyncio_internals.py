@@ -291,12 +291,17 @@ def tasks_of_group(group: object) -> object:
     return getattr(group, "_tasks", ())
 
 
+def callbacks_of(future: object) -> list[object]:
+    """Return the callbacks that wait for a future. Other objects have none."""
+    return [callback for callback, _ in getattr(future, "_callbacks", None) or ()]
+
+
 def shielded_by(future: object) -> list[object]:
     """Return the objects in the closures of a future's callbacks.
 
     For a future from `asyncio.shield`, this is the only way to find the shielded future.
     """
-    callbacks = [callback for callback, _ in getattr(future, "_callbacks", None) or ()]
+    callbacks = callbacks_of(future)
     cells = [cell for each in callbacks for cell in getattr(each, "__closure__", None) or ()]
     return [cell.cell_contents for cell in cells]
 

@@ -24,6 +24,7 @@ from effactor_interpreters.runtime.state.thread_turn import ThreadTurn, turn_of_
 from effactor_interpreters.runtime.system.block_on_ask import replaces_run
 from effactor_interpreters.runtime.threads.from_threads import could_skip_loop, is_message
 from effactor_interpreters.simulation.events.events import ReplyProxy
+from effactor_interpreters.simulation.internals.asyncio_internals import callbacks_of
 
 if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.cell import Cell
@@ -89,8 +90,7 @@ class ThreadCallbacks:
 
 def _is_for_thread(reply: object) -> bool:
     """Return whether *reply* is the future of an ask that a thread could have appended to a run."""
-    callbacks: list[tuple[object, object]] = getattr(reply, "_callbacks", None) or []
-    waiters = (getattr(each, "__self__", None) for each, _context in callbacks)
+    waiters = (getattr(each, "__self__", None) for each in callbacks_of(reply))
     return any(could_skip_loop(each) or replaces_run(each) for each in waiters)
 
 
