@@ -119,6 +119,20 @@ WITH_ROOT: Final = {
         Step("ann", "ask_for_peer", "c"),
         Step("bob", "ask_for_peer", "c"),
     ],
+    "a reset reaches a node whose end of the stream is held": [
+        *CONNECT,
+        Step("bob", "shut_down", "c"),
+        *(SEND, PARTITION),
+        Step("ann", "shut_down", "c"),
+        *(CRASH, SEND, HEAL, READ, SEND, SEND),
+    ],
+    "held bytes reset a connection that both nodes have ended": [
+        *CONNECT,
+        Step("bob", "shut_down", "c"),
+        *(PARTITION, SEND),
+        Step("ann", "shut_down", "c"),
+        *(CRASH, HEAL, READ, SEND, SEND),
+    ],
     "a muted node receives": [
         *(*CONNECT, MUTE, SEND),
         Step("bob", "read", "c"),
@@ -150,6 +164,12 @@ SEEN_ON_LINUX: Final = {
     ),
     "a connection is over when both ends have arrived": (
         "ok / ok / ok / ok / ok / ok / ENOTCONN / ENOTCONN"
+    ),
+    "a reset reaches a node whose end of the stream is held": (
+        "ok / ok / ok / ok / ok / EPIPE / end of stream / ECONNRESET / EPIPE"
+    ),
+    "held bytes reset a connection that both nodes have ended": (
+        "ok / ok / ok / ok / ok / end of stream / ECONNRESET / EPIPE"
     ),
     "a muted node receives": "ok / ok / ok / 03 / ok / ok / TimeoutError / 05 / end of stream",
 }

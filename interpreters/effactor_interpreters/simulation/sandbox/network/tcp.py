@@ -112,6 +112,7 @@ class MemorySocket(SimulatedSocket):
     _has_shut_down = False  # whether this end has ended its stream
     _is_ended_by_peer = False  # whether the peer has ended its stream, or the connection is reset
     _has_end_arrived = False  # whether that news has arrived, so that nothing can hold it any more
+    _is_reset_after_end = False  # whether a reset has followed the end of the peer's stream
     _is_expecting = _is_expecting_reset = False
     _peer_activity: News | None = None  # what the peer has done that the loop has not noticed yet
     _latest_client: Any = ""  # for a listener, the address of the latest client
@@ -488,9 +489,14 @@ class MemorySocket(SimulatedSocket):
             end._peer_name = end._address(peer._name)
             end._can_send = end._can_receive = True
 
-    def _reset(self) -> None:
-        if self._can_send or self._can_receive:
-            self._error = errno.ECONNRESET if self._can_receive else errno.EPIPE
+    def _reset(self, *, is_unheard: bool = False) -> None:
+        """Reset this end. *is_unheard* says that some of what it has sent has not arrived."""
+        # Linux reports no error if both ends of the stream have arrived, and `EPIPE` if only the
+        # peer has ended its stream. See `tcp_reset` in net/ipv4/tcp_input.c.
+        if self._can_send or self._can_receive or (is_unheard and self._has_shut_down):
+            has_only_peer_ended = self._can_send and not self._can_receive
+            self._error = errno.EPIPE if has_only_peer_ended else errno.ECONNRESET
+            self._is_reset_after_end = not self._can_receive
         self._can_send = self._can_receive = False
         self._is_ended_by_peer = True
         self._on_peer_event(News.RESET)
@@ -509,7 +515,8 @@ class MemorySocket(SimulatedSocket):
             packet.transfer = Transfer(
                 News.UNDELIVERED, source, target, self._network.counters.steps
             )
-        self._network.expect(source, target, {packet: self._while_open(MemorySocket._reset)})
+        reset = self._while_open(partial(MemorySocket._reset, is_unheard=True))
+        self._network.expect(source, target, {packet: reset})
 
     def getpeername(self) -> Any:
         self._check(errno.ENOTCONN if self._is_over() else 0)
@@ -570,7 +577,7 @@ class MemorySocket(SimulatedSocket):
         # As in TCP, reset the connection if the socket has unread data or a linger time of zero.
         if len(self._unread) > under_way or self._has_no_linger():
             self._can_send = False
-            peer._reset()
+            peer._reset(is_unheard=self._is_held())
             return
         self._shut_down(socket.SHUT_WR)
         if self._unread:
@@ -664,9 +671,8 @@ class MemorySocket(SimulatedSocket):
         if size and not self._readable():
             if not self._is_at_end():
                 raise self._would_block("recv")
-            # Raise any pending error except EPIPE. Only `send` reports EPIPE, while `recv` just
-            # sees the end of the stream.
-            if self._error != errno.EPIPE:
+            # Only `send` reports a reset that has followed the end of the stream.
+            if not self._is_reset_after_end:
                 self._check(self.getsockopt(SOL_SOCKET, socket.SO_ERROR))
             self._check(0 if self._is_connected() else errno.ENOTCONN)
             return b""
