@@ -22,6 +22,7 @@ from simulation.interchange.steps import (
     Kind,
     Raise,
     Scenario,
+    ShutDown,
     Sleep,
     StartTask,
     Stop,
@@ -153,6 +154,9 @@ ONCE_MISSED: Final = {
     ),
     "the same child is a program": Scenario(
         (Work((Ask("a", Work((TellChild(Work(_CRASHES_AND_ASKS_A, "program")),), "async")),)),)
+    ),
+    "an urgent shutdown ends a graceful one that has not yet seen that all is quiet": Scenario(
+        (Work((Ask("b"),)), Work((Ask("b"), ShutDown("now"))), Work((ShutDown(),)))
     ),
     "a pool of threads stops after a choice that leaves no entry": scenario_of(
         "handlers in threads", "any idle 50 114017"

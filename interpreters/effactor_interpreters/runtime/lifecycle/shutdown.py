@@ -220,8 +220,12 @@ class Shutdown(Part):
             timeout = await self._wait_for_condition(mode, timeout)
             mode = mode.then
         system.stops_together = system.stops_together or together
+        was_under_way = self.phase is not ShutdownPhase.RUNNING
         with self._as_caller():
             self.begin(mode, timeout)
+            if was_under_way and self._ended.is_set():
+                # Let the earlier callers return first, as they do if an actor was still busy.
+                await asyncio.sleep(0)
             await self._ended.wait()
 
     @contextmanager
