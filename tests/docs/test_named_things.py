@@ -67,7 +67,7 @@ EXCEPTIONS: Final = {
         process_view ray.init ray.shutdown rename reproduce_failure request.auser request.node
         resources reverse_lazy robust run_sync runtime_env session.begin
         sqlite_sequence stale_possible_simple_keys start_blocking_portal try_issubclass
-        wsgi_app CancelScope TimerContext FinishReason _llm_type with_structured_output
+        wsgi_app CancelScope TimerContext FinishReason _llm_type with_structured_output BaseModel
     """,
     "in the upstream source to which a comment links": """
         HasAnyType SET_LOCKTAG_INT64 Struct_vectorcall _isOverlappingOverload _load_unlocked
@@ -76,7 +76,7 @@ EXCEPTIONS: Final = {
         simplify_EXISTS_query sqlite3BeginTransaction transformUnionSubtype visit_callable_type
         langchain_protocol/protocol.py scanner.py constructor.py main.py isWorkflowRunning
         _from_raw_info escapeCharMap ParseSqlValue conninfo_add_defaults parseServiceInfo
-        _parse_connect_dsn_and_args conninfo_uri_parse_options
+        _parse_connect_dsn_and_args conninfo_uri_parse_options tcp_reset
     """,
     "of Python or `returns`, outside the scopes above": """
         Condition._waiters Condition.acquire ContainerN ContainerN.left_identity_law Fold.collect
