@@ -492,7 +492,8 @@ class MemorySocket(SimulatedSocket):
     def _reset(self, *, is_unheard: bool = False) -> None:
         """Reset this end. *is_unheard* says that some of what it has sent has not arrived."""
         # Linux reports no error if both ends of the stream have arrived, and `EPIPE` if only the
-        # peer has ended its stream. See `tcp_reset` in net/ipv4/tcp_input.c.
+        # peer has ended its stream. See `tcp_reset` in
+        # https://github.com/torvalds/linux/blob/v6.12/net/ipv4/tcp_input.c
         if self._can_send or self._can_receive or (is_unheard and self._has_shut_down):
             has_only_peer_ended = self._can_send and not self._can_receive
             self._error = errno.EPIPE if has_only_peer_ended else errno.ECONNRESET
