@@ -29,6 +29,7 @@ SERVERS: Final = {
     "kafka_server": "kafka",
     "start_kafka": "kafka",
     "secured_cluster": "kafka",
+    "hosted": "kafka",
     "postgres_server": "postgres",
     "temporal_server": "temporal",
 }
