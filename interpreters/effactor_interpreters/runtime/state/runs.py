@@ -79,13 +79,18 @@ class OwnerInSystem:
 
 
 class ProgramRun(OwnerInSystem):
-    """Represents one call of `run_free`, and owns the fiber that runs its program."""
+    """Represents one call of `run_free`, and owns the fiber that runs its program.
 
-    __slots__ = ("__weakref__", "_path", "_variables", "fiber", "program", "system")
+    Attributes:
+        id: The id of a run of `system.runs` or `free_start`; None for a call of `run_free`.
+    """
+
+    __slots__ = ("__weakref__", "_path", "_variables", "fiber", "id", "program", "system")
 
     def __init__(self, system: System, program: Program[Any, Any, Any]) -> None:
         self.system: System = system
         self.program: Program[Any, Any, Any] = program
+        self.id: str | None = None
         self.fiber: Fiber[Sender] = system.new_fiber(system.table, self)
         self._path: str | None = None
         # The caller's context, copied when the run first waits.

@@ -105,6 +105,7 @@ def _digest_of(system: System, call: Block[Any, Any, Any]) -> str:
 
 def _begin(system: System, run_id: str, program: AnyProgram) -> None:
     run = ProgramRun(system, program)
+    run.id = run_id
     system.runs[run] = None
     run.fiber.on_end = partial(_ended, run, run_id)
     run.fiber.begin_with(program)
