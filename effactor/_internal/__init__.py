@@ -18,6 +18,7 @@
 * `unix_time`: converts a Unix timestamp to a `datetime`, also where Windows cannot
 * `subclasses`: how stores and topics encode subclasses of builtin types such as `str` and `int`
 * `typevars`: shared type variables
+* `type_aliases`: replaces a `type` alias by its value
 * `module_names`: the public name under which a class or function is stored, even from `__main__`
 * `applications`: the modules that define workflows, actors or a web application
 * `private_names`: checks that another library still has the private names that a module uses

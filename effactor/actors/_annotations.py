@@ -16,9 +16,10 @@ from typing import Annotated, Any, NamedTuple, Never, NoReturn
 
 from effactor._internal.lazy_annotations import signature
 from effactor._internal.quoting import quoted
+from effactor._internal.type_aliases import unaliased
 from effactor.actors._generators import streams
 from effactor.actors._message import Priority, declaration_of
-from effactor.programs._type_hints import fits, format_type, result_type_of, unaliased
+from effactor.programs._type_hints import fits, format_type, result_type_of
 
 
 class MessageType(NamedTuple):

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any
 from effactor._internal.lazy_annotations import signature
 from effactor._internal.module_names import is_effactor_module
 from effactor._internal.quoting import class_of, quoted
+from effactor._internal.type_aliases import substitute
 from effactor.actors._annotations import (
     MessageType,
     MessageTypes,
@@ -41,7 +42,6 @@ from effactor.actors._methods import (
     name_of_message,
 )
 from effactor.programs._structure import defined_at, function_behind
-from effactor.programs._type_hints import substitute
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable

@@ -19,8 +19,9 @@ from typing import TYPE_CHECKING, Any, Final, Generic, Never, Protocol, Self, Ty
 
 from effactor._internal.lazy import lazy_module
 from effactor._internal.quoting import quoted
+from effactor._internal.type_aliases import unaliased
 from effactor.programs._errors import Failed, is_one_of
-from effactor.programs._type_hints import arguments_of, unaliased
+from effactor.programs._type_hints import arguments_of
 
 if TYPE_CHECKING:
     from effactor import actors

@@ -15,13 +15,14 @@ from typing import Any, NamedTuple, final, get_args, get_type_hints, override
 import effactor.flow._flow as nodes
 import effactor.programs._type_hints as type_hints
 from effactor._internal.lazy_annotations import signature
+from effactor._internal.type_aliases import Annotation, origin_of
 from effactor.agents._agent import AgentActor, types_of
 from effactor.flow._flow import AnyFlow, Flow, is_flow, require_flow
 from effactor.flow._loop_results import Continue, Done
 from effactor.flow._step_table import STEP_NAMES
 from effactor.flow._traversal import chains_inner_first, numbered_places, reading_order
 from effactor.flow.quorum import QuorumResult
-from effactor.programs._type_hints import Annotation, origin_of, union
+from effactor.programs._type_hints import union
 
 
 class _StepTypes(NamedTuple):

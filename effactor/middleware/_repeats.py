@@ -22,9 +22,10 @@ from typing import (
 
 from effactor._internal.quoting import class_of
 from effactor._internal.sizes import why_too_large
+from effactor._internal.type_aliases import origin_of, unaliased
 from effactor.actors._errors import MessageDropped
 from effactor.actors._message import reply_type_of
-from effactor.programs._type_hints import fits, origin_of, unaliased
+from effactor.programs._type_hints import fits
 
 if TYPE_CHECKING:
     from effactor.actors._envelope import MiddlewareContext

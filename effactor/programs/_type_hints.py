@@ -10,11 +10,10 @@ from typing import Any, Final, TypeAlias, is_protocol
 from typing_extensions import is_typeddict
 
 from effactor._internal.module_names import with_public_modules
-from effactor.programs._do import Do
+from effactor._internal.type_aliases import Annotation, origin_of, substitute, unaliased
 from effactor.programs._program import Program
 
-Annotation: TypeAlias = Any
-"""An evaluated annotation, such as `int` or `list[str] | None`. These have no common type."""
+_Comparisons: TypeAlias = tuple[tuple[Annotation, Annotation], ...]
 
 _UNIONS: Final = (typing.Union, types.UnionType)
 # The other types that each numeric type accepts, following PEP 484. For example, an `int` is
@@ -22,7 +21,6 @@ _UNIONS: Final = (typing.Union, types.UnionType)
 _NUMBERS: Final[dict[type[Any], tuple[type[Any], ...]]] = {float: (int,), complex: (int, float)}
 _ANSWER_POSITIONS: Final[dict[Annotation, int]] = {
     Program: 0,
-    Do: 0,
     Generator: 2,
     Awaitable: 0,
     Coroutine: 2,
@@ -50,28 +48,6 @@ def arguments_of(cls: type[Any], generic: type[Any]) -> tuple[Annotation, ...] |
     return None
 
 
-def substitute(annotation: Annotation, values: dict[Annotation, Annotation]) -> Annotation:
-    """Replace the type variables in *annotation* that have an entry in *values*."""
-    if isinstance(annotation, typing.TypeVar):
-        return values.get(annotation, annotation)
-    parameters: tuple[Annotation, ...] = getattr(annotation, "__parameters__", ())
-    if not parameters or isinstance(annotation, type):
-        return annotation
-    return annotation[tuple(values.get(parameter, parameter) for parameter in parameters)]
-
-
-def unaliased(annotation: Annotation) -> Annotation:
-    """Replace a type alias with its definition. Return any other annotation unchanged.
-
-    effactor's `Do` alias, the return type of `@program` functions, is not expanded.
-    """
-    alias = _without_arguments(annotation)
-    if alias is Do or not hasattr(alias, "__value__"):
-        return annotation
-    values = dict(zip(alias.__type_params__, typing.get_args(annotation), strict=False))
-    return unaliased(substitute(alias.__value__, values))
-
-
 def result_type_of(annotation: Annotation) -> Annotation:
     """Return the type of a function's final result, given its return annotation.
 
@@ -84,12 +60,12 @@ def result_type_of(annotation: Annotation) -> Annotation:
     if kind in _UNIONS:
         members = tuple(map(result_type_of, arguments))
         return annotation if members == arguments else union(members)
-    if kind not in (Do, Generator) and not hasattr(kind, "__await__"):
+    if kind is not Generator and not hasattr(kind, "__await__"):
         return annotation
     position = _ANSWER_POSITIONS.get(kind)
     if position is None or position >= len(arguments):
         return Any
-    return arguments[position]
+    return unaliased(arguments[position])
 
 
 def union(kinds: tuple[Annotation, ...]) -> Annotation:
@@ -101,14 +77,22 @@ def union(kinds: tuple[Annotation, ...]) -> Annotation:
 
 def fits(given: Annotation, wanted: Annotation) -> bool:
     """Return whether the type *given* is assignable to *wanted*. When in doubt, return True."""
+    return _fits(given, wanted, ())
+
+
+def _fits(given: Annotation, wanted: Annotation, outer: _Comparisons) -> bool:
+    """*outer* has the comparisons that wait for this one. A recursive alias repeats them."""
+    if (given, wanted) in outer:
+        return True
+    outer = (*outer, (given, wanted))
     given = _runtime_type(given)
     wanted = _runtime_type(wanted)
     if _is_unknown(given) or _is_unknown(wanted):
         return True
     if origin_of(given) in _UNIONS:
-        return all(fits(member, wanted) for member in typing.get_args(given))
+        return all(_fits(member, wanted, outer) for member in typing.get_args(given))
     if origin_of(wanted) in _UNIONS:
-        return any(fits(given, member) for member in typing.get_args(wanted))
+        return any(_fits(given, member, outer) for member in typing.get_args(wanted))
     if origin_of(given) is typing.Literal:
         return all(fits(type(literal), wanted) for literal in typing.get_args(given))
     if given is types.NoneType and origin_of(wanted) is typing.Literal:
@@ -126,7 +110,7 @@ def fits(given: Annotation, wanted: Annotation) -> bool:
         return True
     if given_class is not wanted_class or _may_be_contravariant(given_class):
         return True
-    return _arguments_fit(typing.get_args(given), typing.get_args(wanted))
+    return _arguments_fit(typing.get_args(given), typing.get_args(wanted), outer)
 
 
 def _may_be_contravariant(cls: type[Any]) -> bool:
@@ -141,10 +125,12 @@ def _may_be_contravariant(cls: type[Any]) -> bool:
     )
 
 
-def _arguments_fit(given: tuple[Annotation, ...], wanted: tuple[Annotation, ...]) -> bool:
+def _arguments_fit(
+    given: tuple[Annotation, ...], wanted: tuple[Annotation, ...], outer: _Comparisons
+) -> bool:
     if len(given) != len(wanted) or Ellipsis in given or Ellipsis in wanted:
         return True  # we cannot compare the type arguments pairwise, so accept them
-    return all(map(fits, given, wanted, strict=False))
+    return all(_fits(*pair, outer) for pair in zip(given, wanted, strict=True))
 
 
 def is_type(kind: object) -> bool:
@@ -174,16 +160,6 @@ def format_type(kind: Annotation) -> str:
     return with_public_modules(str(kind)).replace("typing.", "")
 
 
-def origin_of(annotation: object) -> Annotation:
-    """Call `typing.get_origin`, with the argument typed as `object`.
-
-    mypy picks the wrong overload of `get_origin` if the argument's type is an alias of `Any`, such
-    as `Annotation`. This wrapper can be removed once `HasAnyType` counts such an alias as `Any`:
-    https://github.com/python/mypy/blob/v2.4.1/mypy/checkexpr.py
-    """
-    return typing.get_origin(annotation)
-
-
 def _without_arguments(annotation: Annotation) -> Annotation:
     """Return `list` for `list[int]`, and any other annotation as it is."""
     return origin_of(annotation) or annotation
@@ -191,6 +167,7 @@ def _without_arguments(annotation: Annotation) -> Annotation:
 
 def _runtime_type(kind: Annotation) -> Annotation:
     """Return the type that values have when the program runs, such as `dict` for a TypedDict."""
+    kind = unaliased(kind)
     if origin_of(kind) is typing.Annotated:
         return _runtime_type(kind.__origin__)
     if isinstance(kind, typing.NewType):

@@ -11,8 +11,8 @@ from typing import Any, get_origin
 
 from effactor._internal.arguments import Duration, check_callable, check_type, count, in_seconds
 from effactor._internal.lazy_annotations import signature
+from effactor._internal.type_aliases import unaliased
 from effactor.programs._structure import require_function
-from effactor.programs._type_hints import unaliased
 from effactor.stream_agents._records.keys import check_key_type
 from effactor.stream_agents._tables.app_tables import AppTables
 from effactor.stream_agents._tables.stores import TableDefinition, TableStore

@@ -25,7 +25,7 @@ from typing import (
 
 from effactor._internal.lazy_annotations import annotations_of, signature
 from effactor._internal.quoting import quoted
-from effactor.programs._type_hints import unaliased
+from effactor._internal.type_aliases import unaliased
 
 _FIELDS: Final = "__dataclass_fields__"
 # We set this attribute with `setattr`, because type checkers forbid assigning to it directly.
