@@ -28,7 +28,7 @@ from __future__ import annotations
 import re
 from collections import Counter, OrderedDict, defaultdict, deque
 from collections.abc import Callable, Generator, Iterable, Iterator, Mapping
-from contextlib import AbstractContextManager, contextmanager
+from contextlib import AbstractContextManager
 from contextvars import ContextVar
 from enum import Enum
 from functools import lru_cache, partial
@@ -47,6 +47,7 @@ from types import (
 )
 from typing import Any, Final, TypeAlias, cast
 
+from effactor._internal.context_managers import contextmanager
 from effactor._internal.declared import declared_fields, pydantic_extras
 from effactor._internal.module_names import with_public_modules
 

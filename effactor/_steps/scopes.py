@@ -18,7 +18,7 @@ outcomes when the step is repeated.
 from __future__ import annotations
 
 import re
-from contextlib import asynccontextmanager, contextmanager, suppress
+from contextlib import suppress
 from contextvars import ContextVar
 from dataclasses import dataclass, field
 from typing import (
@@ -27,6 +27,7 @@ from typing import (
     final,
 )
 
+from effactor._internal.context_managers import asynccontextmanager, contextmanager
 from effactor._steps.executions import ScopeExecution, StepAttempt
 from effactor._steps.progress import ProgressAttempt
 from effactor._steps.work import KeyedWork

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import AsyncGenerator, AsyncIterator, Sequence
-from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Final, Literal, Protocol, final, override
 
 from effactor._internal.arguments import check_choice, check_data, import_optional
+from effactor._internal.context_managers import asynccontextmanager
 from effactor._internal.lazy import lazy_module
 from effactor._internal.quoting import outlined, quoted
 from effactor.agents._agent import AgentActor

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from asyncio import CancelledError
 from collections.abc import AsyncIterable, AsyncIterator, Generator, Sequence
-from contextlib import contextmanager
 from functools import partial
 from typing import TYPE_CHECKING, Any, TypeAlias, TypeVar, override
 
 from effactor._internal.arguments import check_data, check_type, import_optional
+from effactor._internal.context_managers import contextmanager
 from effactor._internal.lazy import lazy_module
 from effactor._steps.begun_calls import BegunCalls
 from effactor._steps.scopes import current_scope

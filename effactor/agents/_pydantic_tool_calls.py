@@ -14,13 +14,13 @@ before an ordinary approval request looks the same, and no deployment could repa
 from __future__ import annotations
 
 from collections.abc import AsyncGenerator, Awaitable, Callable
-from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final, final, override
 
 from pydantic_ai import ApprovalRequired, CallDeferred, ModelResponse
 from pydantic_ai.capabilities import AbstractCapability, CapabilityOrdering
 
+from effactor._internal.context_managers import asynccontextmanager
 from effactor._steps.scopes import current_scope
 from effactor.programs._checkpoints import checkpoint
 

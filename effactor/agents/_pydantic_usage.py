@@ -23,12 +23,13 @@ remains of a shared budget.
 from __future__ import annotations
 
 import weakref
-from contextlib import contextmanager
 from typing import TYPE_CHECKING, Final, TypeAlias, final
 
 from pydantic import TypeAdapter
 from pydantic_ai._usage_attribution import accumulate, record_usage
 from pydantic_ai.usage import RunUsage
+
+from effactor._internal.context_managers import contextmanager
 
 if TYPE_CHECKING:
     from collections.abc import Generator

@@ -10,12 +10,13 @@ import logging
 import os
 import sys
 from collections.abc import Callable, Generator
-from contextlib import contextmanager, redirect_stdout, suppress
+from contextlib import redirect_stdout, suppress
 from typing import TYPE_CHECKING, Any, Final, TextIO, cast, override
 
 import click
 
 from effactor._internal.arguments import is_missing_extra
+from effactor._internal.context_managers import contextmanager
 from effactor._internal.quoting import one_line, printable
 
 if TYPE_CHECKING:

@@ -25,13 +25,14 @@ import math
 from collections import deque
 from collections.abc import Awaitable, Callable, Generator
 from concurrent.futures import Executor, Future
-from contextlib import AsyncExitStack, contextmanager, suppress
+from contextlib import AsyncExitStack, suppress
 from dataclasses import dataclass
 from functools import partial
 from typing import Any, Final, NamedTuple, ParamSpec, TypeVar, final, override
 
 from asgiref.sync import AsyncToSync, SyncToAsync
 
+from effactor._internal.context_managers import contextmanager
 from effactor._internal.private_names import Defined, PrivateNames, Used
 from effactor._internal.quoting import quoted
 from effactor.django import _project

@@ -6,11 +6,12 @@ A *block* here is an `atomic` block of the application, as opposed to those of t
 from __future__ import annotations
 
 from collections.abc import Callable, Generator, Mapping
-from contextlib import AbstractContextManager, ExitStack, closing, contextmanager
+from contextlib import AbstractContextManager, ExitStack, closing
 from typing import Any, Final, TypeVar
 
 from django.db import connections, transaction
 
+from effactor._internal.context_managers import contextmanager
 from effactor.django._internals import (
     Wrapper,
     commit_callbacks,

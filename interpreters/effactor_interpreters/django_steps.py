@@ -14,9 +14,10 @@ from __future__ import annotations
 
 import asyncio
 import sys
-from contextlib import contextmanager, suppress
+from contextlib import suppress
 from typing import TYPE_CHECKING, final, override
 
+from effactor._internal.context_managers import contextmanager
 from effactor_interpreters.runtime.state.step_hooks import StepHooks
 from effactor_interpreters.storage.django_databases import django_connections, has_django_app
 

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from asyncio import Future
 from collections.abc import Callable, Generator
-from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import dataclass, field
 from functools import wraps
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 import effactor.actors._envelope as envelope
+from effactor._internal.context_managers import contextmanager
 from effactor._internal.lazy import lazy_module
 from effactor.actors._envelope import SendOptions
 

@@ -12,7 +12,7 @@ from collections.abc import (
     Coroutine,
     Iterable,
 )
-from contextlib import aclosing, asynccontextmanager
+from contextlib import aclosing
 from dataclasses import replace
 from functools import cached_property, partial
 from types import SimpleNamespace
@@ -29,6 +29,7 @@ from typing import (
 )
 
 from effactor._internal.arguments import Duration, check_data, check_type, checked_timeout
+from effactor._internal.context_managers import asynccontextmanager
 from effactor._internal.lazy_annotations import annotations_of, signature
 from effactor._internal.quoting import quoted
 from effactor._internal.typevars import R, V

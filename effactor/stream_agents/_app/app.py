@@ -8,7 +8,7 @@ import operator
 import os
 import re
 from collections.abc import AsyncGenerator, AsyncIterable, Awaitable, Callable, Iterable, Mapping
-from contextlib import asynccontextmanager, suppress
+from contextlib import suppress
 from datetime import UTC, datetime, tzinfo
 from functools import partial
 from pathlib import Path
@@ -23,6 +23,7 @@ from effactor._internal.arguments import (
     in_seconds,
     seconds,
 )
+from effactor._internal.context_managers import asynccontextmanager
 from effactor._internal.module_names import name_of_script
 from effactor._internal.quoting import quoted
 from effactor._internal.typevars import R, V

@@ -21,11 +21,11 @@ even if the function catches the error.
 from __future__ import annotations
 
 from asyncio import CancelledError, current_task
-from contextlib import contextmanager
 from functools import partial
 from math import inf
 from typing import TYPE_CHECKING, Final, NamedTuple, final
 
+from effactor._internal.context_managers import contextmanager
 from effactor._internal.quoting import quoted
 from effactor.actors._errors import ActorStopped
 from effactor.stream_agents._loop.agent_loop import AgentLoop, CallOver, Refused

@@ -15,12 +15,12 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import AsyncGenerator, Awaitable, Callable, Generator, Iterable, Mapping
-from contextlib import asynccontextmanager
 from datetime import datetime
 from os import PathLike
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar, cast, final
 
 from effactor._internal.arguments import Duration, check_type, seconds
+from effactor._internal.context_managers import asynccontextmanager
 from effactor._internal.lazy import lazy_module
 from effactor._internal.quoting import quoted
 from effactor.programs._again import Again

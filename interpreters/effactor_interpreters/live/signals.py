@@ -9,8 +9,10 @@ from __future__ import annotations
 import os
 import signal
 import threading
-from contextlib import contextmanager, suppress
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Final
+
+from effactor._internal.context_managers import contextmanager
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator

@@ -10,10 +10,10 @@ import heapq
 import math
 import selectors
 from collections.abc import Callable, Generator
-from contextlib import contextmanager
 from contextvars import Context
 from typing import Final, TypeVarTuple, final, override
 
+from effactor._internal.context_managers import contextmanager
 from effactor._internal.private_names import PYTHON, PrivateNames, Used
 
 Ts = TypeVarTuple("Ts")

@@ -5,12 +5,12 @@ from __future__ import annotations
 import asyncio
 import math
 from collections.abc import Callable, Generator
-from contextlib import contextmanager
 from contextvars import ContextVar
 from datetime import UTC, datetime
 from sqlite3 import Connection
 from typing import TypeVar, final, override
 
+from effactor._internal.context_managers import contextmanager
 from effactor_interpreters.live.virtual_loop import VirtualLoop
 from effactor_interpreters.live.world import LiveWorld
 from effactor_interpreters.runtime.state.step_hooks import StepHooks

@@ -11,8 +11,9 @@ for its turn.
 from __future__ import annotations
 
 import asyncio
-from contextlib import contextmanager
 from typing import TYPE_CHECKING, Final, final
+
+from effactor._internal.context_managers import contextmanager
 
 if TYPE_CHECKING:
     from collections.abc import Generator

@@ -13,7 +13,6 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Callable, Coroutine, Generator, Iterable, Sequence
-from contextlib import contextmanager
 from math import fsum
 from random import Random
 from time import perf_counter
@@ -24,6 +23,7 @@ from hypothesis import strategies as st
 from hypothesis.errors import HypothesisException, StopTest
 
 from effactor._internal.arguments import Duration, to_seconds
+from effactor._internal.context_managers import contextmanager
 from effactor._internal.typevars import A
 from effactor.faults._budget import Faults
 from effactor.programs._program import Program

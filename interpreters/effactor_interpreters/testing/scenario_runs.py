@@ -8,7 +8,7 @@ import os
 import re
 import shlex
 import sys
-from contextlib import contextmanager, redirect_stderr, redirect_stdout
+from contextlib import redirect_stderr, redirect_stdout
 from dataclasses import replace
 from pathlib import Path
 from types import TracebackType
@@ -18,6 +18,7 @@ from zlib import crc32
 import pytest
 
 from effactor._internal.arguments import to_seconds
+from effactor._internal.context_managers import contextmanager
 from effactor._internal.lazy_annotations import signature
 from effactor._internal.quoting import text_for_report
 from effactor_interpreters.fibers.diagnosis.user_code import is_stdlib_or_effactor

@@ -17,7 +17,7 @@ import inspect
 import os
 import shutil
 import sys
-from contextlib import contextmanager, nullcontext
+from contextlib import nullcontext
 from functools import partial
 from inspect import isasyncgenfunction, iscoroutinefunction
 from types import SimpleNamespace
@@ -26,6 +26,7 @@ from unittest import IsolatedAsyncioTestCase
 
 import pytest
 
+from effactor._internal.context_managers import contextmanager
 from effactor._internal.private_names import PYTHON, PrivateNames, Used
 from effactor.programs._call import is_async_def
 from effactor_interpreters.simulation.events.events import SCENARIO

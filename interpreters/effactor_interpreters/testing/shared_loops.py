@@ -19,11 +19,11 @@ from __future__ import annotations
 
 import asyncio
 import threading
-from contextlib import contextmanager
 from typing import TYPE_CHECKING, Final
 
 import pytest
 
+from effactor._internal.context_managers import contextmanager
 from effactor_interpreters.simulation.internals.current import is_simulated
 from effactor_interpreters.simulation.sandbox.call_sites import call_site
 from effactor_interpreters.simulation.sandbox.escapes import escape

@@ -11,12 +11,12 @@ from __future__ import annotations
 
 import logging
 import re
-from contextlib import contextmanager
 from time import monotonic
 from typing import TYPE_CHECKING, Final, Literal, NamedTuple, final
 
 from confluent_kafka import KafkaError, KafkaException
 
+from effactor._internal.context_managers import contextmanager
 from effactor._internal.quoting import one_line
 from effactor._internal.shown_errors import get_logger
 from effactor_interpreters.brokers.kafka.retries import is_retriable

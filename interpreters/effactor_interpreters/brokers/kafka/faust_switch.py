@@ -26,13 +26,14 @@ from __future__ import annotations
 
 import asyncio
 import re
-from contextlib import asynccontextmanager, suppress
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from time import monotonic
 from typing import TYPE_CHECKING, Final, final
 
 import msgspec
 
+from effactor._internal.context_managers import asynccontextmanager
 from effactor.topics._metadata import NO_METADATA
 from effactor.topics._topic import topic
 from effactor_interpreters.brokers.kafka.errors import log

@@ -20,13 +20,14 @@ https://github.com/apache/kafka/blob/00b63173cd0a2fbd80afbca85fbc97f45d84b560/gr
 from __future__ import annotations
 
 from collections import deque
-from contextlib import contextmanager, suppress
+from contextlib import suppress
 from functools import partial
 from threading import Condition
 from time import monotonic
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
 from uuid import uuid4
 
+from effactor._internal.context_managers import contextmanager
 from effactor.topics._consumer_group import MAX_BATCH_SIZE
 from effactor_interpreters.brokers.kafka.changelogs import ChangelogEntry
 from effactor_interpreters.brokers.kafka.clients import kafka

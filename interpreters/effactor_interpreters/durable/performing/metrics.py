@@ -13,11 +13,11 @@ Invariants:
 
 from __future__ import annotations
 
-from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, final, override
 
+from effactor._internal.context_managers import contextmanager
 from effactor._internal.quoting import class_of
 from effactor.actors._ask_tell_stop import Ask, AskEphemeral, Tell
 from effactor.programs._call import Call

@@ -17,10 +17,10 @@ Invariants:
 from __future__ import annotations
 
 from collections import deque
-from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final, TypeAlias, final
 
+from effactor._internal.context_managers import contextmanager
 from effactor_interpreters.durable.records.events import comes_before, to_json
 from effactor_interpreters.durable.records.signal_marks import KEY_HEADER, START_HEADER
 from effactor_interpreters.durable.records.signal_secrets import SECRET_HEADER, headers_in

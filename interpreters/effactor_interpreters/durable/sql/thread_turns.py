@@ -14,9 +14,9 @@ Invariants:
 from __future__ import annotations
 
 import asyncio
-from contextlib import asynccontextmanager
 from typing import TYPE_CHECKING, Final, TypeGuard, final
 
+from effactor._internal.context_managers import asynccontextmanager
 from effactor.programs._call import Call
 from effactor.programs._names import name_of_function
 from effactor_interpreters.runtime.threads.dispatchers import dispatchers_of

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import re
-from contextlib import asynccontextmanager, suppress
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Final, final
 
 from temporalio.api.common.v1 import WorkflowExecution
@@ -15,6 +15,7 @@ from temporalio.runtime import Runtime, TelemetryConfig
 from temporalio.service import RPCError, RPCStatusCode
 
 from effactor._internal.arguments import check_type
+from effactor._internal.context_managers import asynccontextmanager
 from effactor._internal.quoting import quoted
 from effactor_interpreters.durable.temporal.executions import DescribedExecution
 from effactor_interpreters.storage.errors import StoreFailed

@@ -18,10 +18,10 @@ import time
 from abc import ABC, abstractmethod
 from collections import deque
 from collections.abc import Mapping
-from contextlib import contextmanager
 from contextvars import ContextVar
 from typing import TYPE_CHECKING, Any, ClassVar, Final, NamedTuple, NoReturn, cast, final
 
+from effactor._internal.context_managers import contextmanager
 from effactor._internal.fields import fields
 from effactor.programs._exits import Succeeded
 from effactor.topics._errors import Undecodable, Unencodable

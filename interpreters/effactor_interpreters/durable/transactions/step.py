@@ -26,12 +26,13 @@ import inspect
 import pkgutil
 import threading
 import time
-from contextlib import closing, contextmanager
+from contextlib import closing
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any, TypeAlias, final, override
 
 from effactor._internal import lazy_annotations
 from effactor._internal.applications import add_application
+from effactor._internal.context_managers import contextmanager
 from effactor._internal.quoting import quoted
 from effactor._steps.running_calls import RunningCall, current_call
 from effactor._steps.scopes import KeyScope, current_scope

@@ -40,7 +40,7 @@ from __future__ import annotations
 
 import asyncio
 import math
-from contextlib import contextmanager, suppress
+from contextlib import suppress
 from contextvars import Context
 from enum import Enum
 from functools import partial
@@ -50,6 +50,7 @@ from sys import maxsize
 from typing import TYPE_CHECKING, Final, NamedTuple, cast
 
 from effactor._internal.arguments import to_seconds
+from effactor._internal.context_managers import contextmanager
 from effactor.actors._supervision import When, check_shutdown_mode
 from effactor.topics._consumer_group import backlog_fits
 from effactor_interpreters.fibers.frames import innermost_waits

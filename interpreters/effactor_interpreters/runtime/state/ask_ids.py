@@ -17,10 +17,10 @@ Rejected: the content of the ask as a part of its id. It may hold the time of da
 from __future__ import annotations
 
 from collections import Counter
-from contextlib import contextmanager
 from hashlib import blake2b
 from typing import TYPE_CHECKING, Final, final
 
+from effactor._internal.context_managers import contextmanager
 from effactor._steps.scopes import current_scope
 from effactor_interpreters.runtime.state.envelope import envelope_of
 from effactor_interpreters.runtime.state.held_sends import held_sends

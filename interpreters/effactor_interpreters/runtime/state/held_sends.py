@@ -6,10 +6,10 @@ handler's tasks and threads are held too, while the handler runs. See runtime/ou
 
 from __future__ import annotations
 
-from contextlib import contextmanager
 from contextvars import ContextVar
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
 
+from effactor._internal.context_managers import contextmanager
 from effactor._steps.scopes import current_scope
 
 if TYPE_CHECKING:

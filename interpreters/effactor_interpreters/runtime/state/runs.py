@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import asyncio
 from asyncio import CancelledError
-from contextlib import contextmanager, suppress
+from contextlib import suppress
 from contextvars import Context, copy_context
 from typing import TYPE_CHECKING, Any, TypeAlias, override
 
+from effactor._internal.context_managers import contextmanager
 from effactor.actors._ref import ActorRef, Unbound
 from effactor.programs._exits import Interrupted, Succeeded
 from effactor.programs._names import name_of

@@ -10,11 +10,12 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Callable, Generator
-from contextlib import closing, contextmanager
+from contextlib import closing
 from functools import partial
 from time import perf_counter
 from typing import Final, TypeAlias
 
+from effactor._internal.context_managers import contextmanager
 from effactor_interpreters.simulation.sandbox.escapes import escape
 
 Statement: TypeAlias = Callable[[], object]

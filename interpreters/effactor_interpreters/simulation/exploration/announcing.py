@@ -9,10 +9,10 @@ command, and a log of CI would not show it.
 
 from __future__ import annotations
 
-from contextlib import contextmanager
 from time import perf_counter
 from typing import TYPE_CHECKING, Any, Final
 
+from effactor._internal.context_managers import contextmanager
 from effactor._internal.output_encoding import encodable
 from effactor._internal.quoting import error_text
 from effactor_interpreters.current_test import Terminal, current_terminal

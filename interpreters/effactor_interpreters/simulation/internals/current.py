@@ -10,8 +10,9 @@ Rejected: context variables. The replaced functions must be fast for code outsid
 from __future__ import annotations
 
 import threading
-from contextlib import contextmanager
 from typing import TYPE_CHECKING, Final, Generic, TypeVar
+
+from effactor._internal.context_managers import contextmanager
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator

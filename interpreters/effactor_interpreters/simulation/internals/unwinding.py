@@ -13,10 +13,11 @@ from __future__ import annotations
 
 import sys
 import warnings
-from contextlib import contextmanager
 from gc import get_referents
 from types import AsyncGeneratorType, CoroutineType, GeneratorType
 from typing import TYPE_CHECKING, Any, Final
+
+from effactor._internal.context_managers import contextmanager
 
 if TYPE_CHECKING:
     from collections.abc import Generator, Iterator

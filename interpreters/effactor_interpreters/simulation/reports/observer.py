@@ -18,13 +18,14 @@ import sys
 import threading
 import traceback
 from collections import Counter, defaultdict
-from contextlib import contextmanager, suppress
+from contextlib import suppress
 from dataclasses import dataclass, field
 from inspect import CO_ASYNC_GENERATOR, CO_COROUTINE, CO_GENERATOR, getattr_static
 from types import CodeType, FrameType
 from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, Self
 
 from effactor import actors, programs
+from effactor._internal.context_managers import contextmanager
 from effactor._internal.declared import declared_fields
 from effactor._internal.quoting import class_of, repr_fields
 from effactor.actors._actor import Actor

@@ -30,10 +30,11 @@ import socket
 import subprocess
 import sys
 import threading
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, NoReturn
 
+from effactor._internal.context_managers import contextmanager
 from effactor._internal.private_names import PYTHON, Defined, PrivateNames
 from effactor_interpreters.fibers.diagnosis.user_code import is_stdlib_or_effactor
 from effactor_interpreters.runtime.threads import loop_thread

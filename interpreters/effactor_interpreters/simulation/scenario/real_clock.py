@@ -24,11 +24,11 @@ import sys
 import threading
 import time
 from collections import deque
-from contextlib import contextmanager
 from traceback import walk_stack, walk_tb
 from types import BuiltinFunctionType, FrameType, FunctionType, MethodType, ModuleType
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from effactor._internal.context_managers import contextmanager
 from effactor_interpreters.fibers.diagnosis.exception_notes import note
 from effactor_interpreters.fibers.diagnosis.source_lines import line_of
 from effactor_interpreters.fibers.diagnosis.user_code import is_stdlib_or_effactor, is_user_file

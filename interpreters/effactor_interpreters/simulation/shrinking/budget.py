@@ -18,9 +18,10 @@ buys too few reruns, so the user would wait and learn no more than the first rer
 from __future__ import annotations
 
 import math
-from contextlib import contextmanager
 from time import perf_counter
 from typing import TYPE_CHECKING, Final
+
+from effactor._internal.context_managers import contextmanager
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator

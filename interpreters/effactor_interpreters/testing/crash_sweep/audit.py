@@ -25,13 +25,13 @@ import random
 import sys
 import time
 import uuid
-from contextlib import contextmanager
 from dataclasses import fields, is_dataclass
 from decimal import Decimal
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast, final
 
 import effactor_interpreters
+from effactor._internal.context_managers import contextmanager
 from effactor._internal.quoting import class_of
 from effactor.programs._errors import RunStuck
 from effactor.programs._structure import is_program

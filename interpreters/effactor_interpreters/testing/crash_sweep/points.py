@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from collections import Counter
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack
 from typing import TYPE_CHECKING, Final, NamedTuple, TypeVar, final
 
+from effactor._internal.context_managers import contextmanager
 from effactor_interpreters.simulation.servers.requests import DatabaseRequest
 from effactor_interpreters.testing.crash_sweep.awaits import AwaitWatcher
 from effactor_interpreters.testing.crash_sweep.hooks import profiled

@@ -33,7 +33,7 @@ import threading
 import unittest
 from collections import Counter
 from collections.abc import Callable, Generator, Sequence
-from contextlib import ExitStack, closing, contextmanager, suppress
+from contextlib import ExitStack, closing, suppress
 from contextvars import copy_context
 from dataclasses import dataclass, field, replace
 from functools import partial
@@ -44,6 +44,7 @@ from typing import Any, Final, NoReturn, TypeAlias
 
 import pytest
 
+from effactor._internal.context_managers import contextmanager
 from effactor_interpreters.simulation.choices.servers import ServerUrl
 from effactor_interpreters.simulation.sandbox.guard import guarded
 from effactor_interpreters.testing.options import folder_of_pages, ini_settings, races_urls

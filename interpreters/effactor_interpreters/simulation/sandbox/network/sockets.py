@@ -41,11 +41,12 @@ import errno
 import os
 import socket
 from collections.abc import Callable
-from contextlib import closing, contextmanager
+from contextlib import closing
 from selectors import EVENT_READ, EVENT_WRITE
 from socket import AF_INET, AF_INET6, SO_RCVBUF, SO_SNDBUF, SOCK_STREAM, SOL_SOCKET
 from typing import TYPE_CHECKING, Any, Final, Self
 
+from effactor._internal.context_managers import contextmanager
 from effactor._internal.private_names import PYTHON, PrivateNames, Used
 from effactor_interpreters.simulation.events.events import SCENARIO
 from effactor_interpreters.simulation.internals.asyncio_internals import run_handle

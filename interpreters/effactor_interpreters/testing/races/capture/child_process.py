@@ -25,7 +25,7 @@ import threading
 import traceback
 import warnings
 from collections.abc import Callable, Generator, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import suppress
 from functools import partial
 from itertools import count
 from math import ceil
@@ -37,6 +37,7 @@ from time import sleep
 from typing import TYPE_CHECKING, Any, Final, Generic, TypeVar, override
 from weakref import WeakValueDictionary
 
+from effactor._internal.context_managers import contextmanager
 from effactor_interpreters.hosts.exit_status import describe_exit
 from effactor_interpreters.simulation.internals.forking import isolate_child
 from effactor_interpreters.testing.races.comparing.blocked_sockets import real_sockets

@@ -10,13 +10,14 @@ import sqlite3
 import sys
 import threading
 from collections.abc import Callable, Generator, Mapping, Sequence
-from contextlib import AbstractContextManager, ExitStack, contextmanager
+from contextlib import AbstractContextManager, ExitStack
 from dataclasses import dataclass, field
 from functools import cached_property, partial
 from http import HTTPStatus
 from pathlib import Path
 from typing import Final, NamedTuple, TypeAlias
 
+from effactor._internal.context_managers import contextmanager
 from effactor._internal.quoting import error_text
 from effactor_interpreters.current_test import eager_step
 from effactor_interpreters.simulation.choices.servers import ServerUrl

@@ -12,7 +12,7 @@ import json
 import re
 import sys
 from collections.abc import Awaitable, Callable, Generator, Iterable, Iterator
-from contextlib import asynccontextmanager, contextmanager, suppress
+from contextlib import suppress
 from contextvars import ContextVar
 from functools import partial
 from http import HTTPStatus
@@ -21,6 +21,7 @@ from io import BytesIO
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol, TypeAlias
 from urllib.parse import parse_qsl, quote
 
+from effactor._internal.context_managers import asynccontextmanager, contextmanager
 from effactor._internal.quoting import one_line
 from effactor_interpreters.simulation.internals.current import is_simulated
 from effactor_interpreters.simulation.internals.patches import Patches

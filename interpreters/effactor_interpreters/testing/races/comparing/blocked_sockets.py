@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import socket
 from collections.abc import Generator
-from contextlib import contextmanager
 from typing import Final
 
+from effactor._internal.context_managers import contextmanager
 from effactor_interpreters.simulation.internals.patches import Patches
 
 _OF_MODULE: Final = ("socket", "socketpair", "create_connection", "getaddrinfo", "gethostbyname")

@@ -10,11 +10,12 @@ import asyncio
 import inspect
 from collections.abc import Callable, Coroutine, Generator, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager, suppress
+from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
+from effactor._internal.context_managers import contextmanager
 from effactor._internal.lazy_annotations import signature
 from effactor._internal.quoting import quoted
 from effactor._internal.typevars import A

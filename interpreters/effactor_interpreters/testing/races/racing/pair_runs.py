@@ -7,7 +7,7 @@ runs are made, and what their outcomes mean.
 from __future__ import annotations
 
 from collections.abc import Callable, Generator, Iterable, Mapping, Sequence
-from contextlib import ExitStack, closing, contextmanager
+from contextlib import ExitStack, closing
 from dataclasses import dataclass, field
 from enum import Enum, auto
 from functools import partial
@@ -16,6 +16,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory, mkdtemp
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar, override
 
+from effactor._internal.context_managers import contextmanager
 from effactor._internal.quoting import error_text
 from effactor.actors._errors import Deadlock
 from effactor_interpreters.simulation.choices.conditions import Conditions

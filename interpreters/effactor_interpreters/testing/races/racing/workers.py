@@ -22,11 +22,11 @@ from __future__ import annotations
 
 import asyncio
 import sys
-from contextlib import contextmanager
 from functools import partial
 from itertools import groupby
 from typing import TYPE_CHECKING, Any, Final
 
+from effactor._internal.context_managers import contextmanager
 from effactor_interpreters.fibers.diagnosis.source_lines import frames_of
 from effactor_interpreters.fibers.diagnosis.user_code import is_user_file
 from effactor_interpreters.runtime.turns.current_task import current_tasks

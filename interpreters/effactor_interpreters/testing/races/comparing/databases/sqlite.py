@@ -7,12 +7,13 @@ from __future__ import annotations
 import os
 import sqlite3
 from collections.abc import Callable, Generator
-from contextlib import closing, contextmanager
+from contextlib import closing
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import Any, Final, override
 
+from effactor._internal.context_managers import contextmanager
 from effactor_interpreters.simulation.internals.patches import Patches
 from effactor_interpreters.storage.sqlite.files import FileConnection
 from effactor_interpreters.testing.races.comparing.databases.snapshots import (
