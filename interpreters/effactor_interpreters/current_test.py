@@ -7,12 +7,11 @@ from __future__ import annotations
 
 import sys
 import threading
+from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
 from warnings import warn
-
-from effactor._internal.context_managers import contextmanager
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator, Iterable, Iterator

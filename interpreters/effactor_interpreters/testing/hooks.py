@@ -9,7 +9,7 @@ from __future__ import annotations
 import signal
 import sys
 from collections import Counter
-from contextlib import ExitStack, closing
+from contextlib import ExitStack, closing, contextmanager
 from dataclasses import asdict
 from importlib import import_module
 from threading import current_thread, main_thread
@@ -17,7 +17,6 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from effactor._internal.context_managers import contextmanager
 from effactor_interpreters.current_test import Remarks, collect_remarks, without_complaints
 from effactor_interpreters.testing import session_summary
 from effactor_interpreters.testing.options import (

@@ -7,12 +7,12 @@ not import pytest.
 from __future__ import annotations
 
 from collections import Counter
+from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import dataclass, field, replace
 from time import perf_counter
 from typing import TYPE_CHECKING, Any, Final
 
-from effactor._internal.context_managers import contextmanager
 from effactor_interpreters.current_test import UnusedFake, Warnings
 from effactor_interpreters.testing.regressions import SavedToken
 

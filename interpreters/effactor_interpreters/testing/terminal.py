@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 import sys
-from contextlib import nullcontext
+from contextlib import contextmanager, nullcontext
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
 import pytest
 
-from effactor._internal.context_managers import contextmanager
 from effactor_interpreters.current_test import Terminal
 
 if TYPE_CHECKING:
