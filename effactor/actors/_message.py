@@ -37,8 +37,7 @@ E_co = TypeVar("E_co", covariant=True)
 PLAIN_REPLY_TYPES: Final[Any] = {type(None), bool, int, float, str, bytes, tuple, list, dict, set}
 """Reply types that are known to be final values, rather than awaitables or programs.
 
-This is a fast path: a lookup in this set takes half as long as `isinstance`. Other modules may
-add a common reply type, as `_task.py` does with `TaskResult`.
+This is only a cache for the fast path of handlers. The runtime's `is_work` adds each further type.
 """
 
 

@@ -8,7 +8,7 @@ from enum import Enum
 from typing import TYPE_CHECKING, Any, Generic, Protocol, TypeVar, cast, final, override
 
 from effactor._internal.quoting import outlined
-from effactor.actors._message import PLAIN_REPLY_TYPES, TaskMessage
+from effactor.actors._message import TaskMessage
 
 In_co = TypeVar("In_co", covariant=True)
 Out = TypeVar("Out")
@@ -201,9 +201,6 @@ class TaskResult(Generic[Out_co]):
             The result with another output, or a failure.
         """
         return function.flatMap(self.map)
-
-
-PLAIN_REPLY_TYPES.add(TaskResult)
 
 
 def require_task_result(answer: Any) -> TaskResult[Any]:

@@ -18,15 +18,16 @@ Rejected:
 
 from __future__ import annotations
 
-from asyncio import CancelledError
+from asyncio import CancelledError, Future, Task
 from functools import partial
 from threading import get_ident
-from typing import TYPE_CHECKING, Any, override
+from typing import TYPE_CHECKING, Any, Final, override
 
 from effactor._internal.arguments import Duration
 from effactor._internal.quoting import quoted
 from effactor._steps.scopes import get_current_scope
 from effactor.actors._checks import check_stop_mode
+from effactor.actors._message import PLAIN_REPLY_TYPES
 from effactor.actors._ref import ActorRef, HowToStop
 from effactor.programs._program import Program, Pure
 from effactor.programs._structure import is_program
@@ -45,6 +46,7 @@ from effactor_interpreters.runtime.asking.deadlocks import break_cycle_through_c
 from effactor_interpreters.runtime.asking.reply_consumers import ask_stream
 from effactor_interpreters.runtime.handling.driver import UNFINISHED
 from effactor_interpreters.runtime.handling.slow_handlers import timed_program
+from effactor_interpreters.runtime.handling.task_calls import as_coroutine
 from effactor_interpreters.runtime.handling.task_fallback import process_in_task
 from effactor_interpreters.runtime.lifecycle.cancelled_handlers import start_grace_period
 from effactor_interpreters.runtime.lifecycle.join import join
@@ -57,10 +59,11 @@ from effactor_interpreters.runtime.lifecycle.start_and_stop import (
 from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.envelope import MessageEnvelope, envelope_of
 from effactor_interpreters.runtime.state.handler_outcomes import (
+    COROUTINE,
     GENERATOR,
     NO_MESSAGE,
     STASHED,
-    WORK,
+    is_work,
 )
 from effactor_interpreters.runtime.state.held_sends import try_hold
 from effactor_interpreters.runtime.state.loop_checks import check_on_loop
@@ -83,6 +86,10 @@ if TYPE_CHECKING:
     from effactor.actors._actor import Actor
     from effactor.actors._envelope import SendOptions
     from effactor_interpreters.runtime.state.runs import Sender
+
+
+_ITERABLE_WORK: Final = frozenset({COROUTINE, Future, Task})
+"""The awaitables that `yield from` accepts without a wrapper."""
 
 
 class ActorCell(Cell):
@@ -244,11 +251,11 @@ class ActorCell(Cell):
     @override
     @coroutine
     def finish(self, work: Any, message: object = NO_MESSAGE) -> Steps[Any]:
-        """Run the program or coroutine that a handler or hook returned, and return its result.
+        """Run the program or awaitable that a handler or hook returned, and return its result.
 
         For a hook, omit *message*. Return `STASHED` if the program stashed the message.
         """
-        while isinstance(work, WORK):
+        while type(work) not in PLAIN_REPLY_TYPES and is_work(work):
             if isinstance(work, GENERATOR):
                 raise _not_a_reply(self, message, work)
             if isinstance(work, Program):
@@ -269,7 +276,10 @@ class ActorCell(Cell):
                 ):
                     raise unrun_result(work, program)
                 break
-            work = yield from work  # pyright: ignore[reportUnknownVariableType]
+            awaited = work
+            work = yield from (work if type(work) in _ITERABLE_WORK else as_coroutine(work))
+            if work is awaited:  # the result of a client or a pool that connects when it is awaited
+                break
         return work  # pyright: ignore[reportUnknownVariableType]
 
     @override

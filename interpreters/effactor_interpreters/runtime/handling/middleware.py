@@ -22,7 +22,7 @@ from effactor_interpreters.fibers.outcomes import Marker
 from effactor_interpreters.runtime.handling.handler_calls import call_handler, finish_work
 from effactor_interpreters.runtime.handling.task_calls import as_coroutine
 from effactor_interpreters.runtime.state.envelope import MessageEnvelope
-from effactor_interpreters.runtime.state.handler_outcomes import COROUTINE, WORK
+from effactor_interpreters.runtime.state.handler_outcomes import COROUTINE
 from effactor_interpreters.runtime.state.replies import Wait, settle, wait_for
 from effactor_interpreters.runtime.turns.current_task import Steps, coroutine
 
@@ -115,7 +115,7 @@ async def _call_handler(envelope: MessageEnvelope, message: object) -> Any:
         answer = call_handler(cell, envelope, message)
         if type(answer) is COROUTINE:
             answer = await answer
-        if type(answer) not in PLAIN_REPLY_TYPES and isinstance(answer, WORK):
+        if type(answer) not in PLAIN_REPLY_TYPES:
             answer = await finish_work(cell, envelope, message, answer)
         return answer
     finally:

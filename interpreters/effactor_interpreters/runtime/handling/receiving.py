@@ -43,7 +43,7 @@ from effactor_interpreters.runtime.state.envelope import (
     MessageEnvelope,
     is_from_cancelled_timer,
 )
-from effactor_interpreters.runtime.state.handler_outcomes import COROUTINE, STASHED, WORK, is_closed
+from effactor_interpreters.runtime.state.handler_outcomes import COROUTINE, STASHED, is_closed
 from effactor_interpreters.runtime.turns.current_task import Steps, coroutine
 
 if TYPE_CHECKING:
@@ -97,7 +97,7 @@ def receive(envelope: MessageEnvelope, cell: Cell, *, is_prepared: bool = False)
             answer = call_handler(cell, envelope, message)
             if type(answer) is COROUTINE:
                 answer = yield from answer
-            if type(answer) not in PLAIN_REPLY_TYPES and isinstance(answer, WORK):
+            if type(answer) not in PLAIN_REPLY_TYPES:
                 answer = yield from finish_work(cell, envelope, message, answer)
         else:
             if configuration.inner_chain is None:

@@ -293,7 +293,7 @@ class Cell(OwnerInSystem, TurnTaker["System"]):
         raise NotImplementedError
 
     def finish(self, work: Any, message: object = NO_MESSAGE) -> GeneratorCoroutine[Any, Any]:
-        """Run the program or coroutine that a handler or hook returned, and return its result."""
+        """Run the program or awaitable that a handler or hook returned, and return its result."""
         raise NotImplementedError
 
     def run_program(self, program: Program[Any, Any, Any]) -> GeneratorCoroutine[Any, Any]:

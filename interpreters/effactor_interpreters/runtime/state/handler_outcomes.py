@@ -6,13 +6,15 @@ An exception means different things to the sender, to an asking program and to s
 from __future__ import annotations
 
 import types
-from asyncio import CancelledError, Future
+from asyncio import CancelledError
+from collections.abc import Awaitable
+from inspect import isawaitable
 from typing import TYPE_CHECKING, Any, Final
 
 from effactor._internal.quoting import outlined
 from effactor.actors._behavior import NoGuardHolds
 from effactor.actors._errors import HandlerFailed, Unhandled, unhandled_by
-from effactor.actors._message import is_declared
+from effactor.actors._message import PLAIN_REPLY_TYPES, is_declared
 from effactor.programs._errors import Failed
 from effactor.programs._names import brief_outline
 from effactor.programs._program import Program
@@ -33,8 +35,24 @@ GENERATOR: Final[Any] = types.AsyncGeneratorType
 generator instead of yielding items.
 """
 
-WORK: Final[Any] = (Program, COROUTINE, Future, GENERATOR)
-"""If a handler returns one of these types, the runtime must process it further to get the reply."""
+_MAX_REPLY_TYPES: Final = 1000
+"""Limits `PLAIN_REPLY_TYPES`, because some libraries create a class for each of their values."""
+
+
+def is_work(answer: object) -> bool:
+    """Return whether the result of a handler or hook must be run or awaited to get the reply.
+
+    If not, add its class to `PLAIN_REPLY_TYPES`, so that the next such reply needs no call.
+    """
+    kind = type(answer)
+    if issubclass(kind, (Program, GENERATOR, Awaitable)):
+        return True
+    if kind is types.GeneratorType:
+        return isawaitable(answer)  # true for that of a function with `@types.coroutine`
+    if len(PLAIN_REPLY_TYPES) >= _MAX_REPLY_TYPES:
+        PLAIN_REPLY_TYPES.clear()
+    PLAIN_REPLY_TYPES.add(kind)
+    return False
 
 
 def error_for_sender(target: Cell, message: object, error: BaseException) -> BaseException:

@@ -53,7 +53,7 @@ from typing import TYPE_CHECKING, Any, Final, final, override
 
 from effactor.actors._message import PLAIN_REPLY_TYPES
 from effactor_interpreters.runtime.state.envelope import MessageEnvelope, attributed_to_message
-from effactor_interpreters.runtime.state.handler_outcomes import WORK
+from effactor_interpreters.runtime.state.handler_outcomes import is_work
 from effactor_interpreters.runtime.state.replies import settle
 from effactor_interpreters.runtime.state.thread_turn import ThreadRequest, ThreadTurn
 
@@ -253,7 +253,7 @@ class ThreadRun(ThreadTurn):
                 self._sleep()
                 continue
             answer = self.run(handler, cell.actor, envelope.message)
-            is_value = type(answer) in PLAIN_REPLY_TYPES or not isinstance(answer, WORK)
+            is_value = type(answer) in PLAIN_REPLY_TYPES or not is_work(answer)
             if not (is_value and self._try_finish(envelope, answer)):
                 return answer
             del envelope, answer  # a waiting thread must not keep them alive

@@ -18,7 +18,7 @@ from __future__ import annotations
 from asyncio import Task
 from typing import TYPE_CHECKING, final
 
-from effactor_interpreters.runtime.state.handler_outcomes import WORK
+from effactor_interpreters.runtime.state.handler_outcomes import is_work
 from effactor_interpreters.runtime.state.thread_run import could_be_in_run, may_have_run
 from effactor_interpreters.runtime.state.thread_turn import ThreadTurn, turn_of_thread
 from effactor_interpreters.runtime.system.block_on_ask import replaces_run
@@ -106,5 +106,5 @@ def _ends_in_run(turn: ThreadTurn) -> bool:
     reply = envelope.reply
     if reply is not None and not (type(reply) is ReplyProxy and _is_for_thread(reply.asked)):
         return False
-    is_value = not isinstance(future.result(), WORK)
+    is_value = not is_work(future.result())
     return is_value and envelope.is_simple and could_be_in_run(cell, envelope.message)
