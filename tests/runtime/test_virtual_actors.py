@@ -654,7 +654,18 @@ async def test_deactivate_all_and_shutdown_run_on_stopped_of_each(system: ActorS
         await registry.ask(Session, "s", 1)
 
 
-async def test_what_waits_at_the_boundary_when_the_system_shuts_down_is_refused(
+async def test_a_graceful_shutdown_handles_what_waits_at_the_boundary(system: ActorSystem) -> None:
+    registry = VirtualActorRegistry(system)
+    await registry.ask(Session, "s", 1)
+    stopping = asyncio.create_task(registry.deactivate(Session, "s"))
+    await asyncio.sleep(0.5)
+    await registry.tell(Session, "s", 2)
+    await system.shutdown()
+    await stopping
+    assert database == {"s": [1, 2]}
+
+
+async def test_an_urgent_shutdown_refuses_what_waits_at_the_boundary(
     system: ActorSystem,
 ) -> None:
     registry = VirtualActorRegistry(system)
@@ -664,7 +675,7 @@ async def test_what_waits_at_the_boundary_when_the_system_shuts_down_is_refused(
     asked = asyncio.create_task(registry.ask(Session, "s", 2))
     await registry.tell(Session, "s", 3)
     await asyncio.sleep(0)
-    await system.shutdown()
+    await system.shutdown("after_current")
     with pytest.raises(ActorStopped):
         await asked
     await stopping

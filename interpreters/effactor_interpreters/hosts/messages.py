@@ -25,6 +25,7 @@ from effactor_interpreters.runtime.asking.streamed_reply import produce
 from effactor_interpreters.runtime.backlog.stale_asks import start_expiry_timer
 from effactor_interpreters.runtime.lifecycle import start_and_stop
 from effactor_interpreters.runtime.lifecycle.join import when_stopped
+from effactor_interpreters.runtime.lifecycle.shutdown_gate import context_inside
 from effactor_interpreters.runtime.lifecycle.start_and_stop import stop_cell
 from effactor_interpreters.runtime.state import replies
 from effactor_interpreters.runtime.state.cell import Cell
@@ -327,7 +328,10 @@ class MessageConnection(CallConnection):
         forwarded: ForwardedEnvelope,
     ) -> Answer | None:
         """Deliver an ask or a tell. For a tell, the call returns once the message is queued."""
-        cell = self.owner(ref)
+        if self.system.closing:  # a host belongs to the system, so it may start a virtual actor
+            cell = context_inside(self.system).run(self.owner, ref)
+        else:
+            cell = self.owner(ref)
         if cell is None:
             raise missing_actor_error(self.system, ref.path, message, suggests=False)
         if forwarded.kind == "ask":

@@ -121,6 +121,7 @@ def create(
     pool: PoolRouter | None = None,
     check: Callable[[Actor[Any]], None] | None = None,
     is_ephemeral: bool = False,
+    despite_shutdown: bool = False,
 ) -> ActorCell:
     """Create an actor and its cell. If `cell.starting` is true, the caller must start the actor.
 
@@ -132,9 +133,10 @@ def create(
         is_ephemeral: Whether the actor lives for only one request, that of the calling code. If it
             has no parent, it gets that code's context variables, and passes them on to its
             descendants.
+        despite_shutdown: Whether the shutdown waits for this actor, although it has no parent.
     """
     # During a shutdown, running actors may still spawn children to finish their work.
-    may_spawn = not system.closing if parent is None else parent.is_alive
+    may_spawn = (despite_shutdown or not system.closing) if parent is None else parent.is_alive
     if not may_spawn:
         raise _too_late(system, parent)
     prefix = "" if parent is None else parent.ref.path

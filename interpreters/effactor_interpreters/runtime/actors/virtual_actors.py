@@ -5,6 +5,8 @@ refuses the messages left in its mailbox, and those that come too late. They wai
 has ended, and then go, in order, to the next incarnation. So only one incarnation runs at a time,
 and no message is lost in between.
 
+A graceful shutdown still starts incarnations, for the messages that its `ShutdownGate` admits.
+
 `Activation` is one virtual actor, through all its incarnations. `Activations` is the part of a
 system that holds all activations.
 """
@@ -29,6 +31,10 @@ from effactor_interpreters.runtime.actors.configured import ConfiguredCell
 from effactor_interpreters.runtime.actors.router import HANDLERS_TIMEOUT
 from effactor_interpreters.runtime.actors.spawning import create
 from effactor_interpreters.runtime.lifecycle.idle_and_self_stop import policy_of
+from effactor_interpreters.runtime.lifecycle.shutdown_gate import (
+    check_accepts_outside_work,
+    gate_for_virtual_actors,
+)
 from effactor_interpreters.runtime.lifecycle.start_and_stop import close, mark_stopped
 from effactor_interpreters.runtime.state.dead_letters import (
     Refusal,
@@ -97,6 +103,8 @@ class Activation:
         """
         activations = self._activations
         if self.name not in activations.active:
+            if activations.system.closing:
+                check_accepts_outside_work(activations.system, "cannot start new actors")
             self.begin()
             # Register the actor only after `begin`, which raises if the actor's constructor does.
             activations.active[self.name] = self
@@ -133,7 +141,7 @@ class Activation:
             self._handlers_timer = None
         activations.on_actor_stopped(self)
         pending = self._pending
-        if not pending or not self._stopped_cleanly or activations.system.closing:
+        if not pending or not self._stopped_cleanly or _is_too_late(activations.system):
             # After a crash, the pending messages are lost, just like those in the mailbox.
             self._deactivate(cell.refuse)
             return
@@ -179,7 +187,9 @@ class Activation:
         message, reply = unpack_item(item)
         if message is START:
             return True  # the actor was stopped before it started, so drop the start message
-        if isinstance(message, SystemMessage) or cell.state == STOPPED or cell.system.closing:
+        if isinstance(message, SystemMessage) or cell.state == STOPPED:
+            return False
+        if _is_too_late(cell.system):
             return False
         if reply is not None and reply.done():
             return True  # drop the ask, because its sender is no longer waiting
@@ -307,6 +317,11 @@ class Activation:
             self.cell.system.world.observer.on_hook_failed(self.cell, "on_started", error)
 
 
+def _is_too_late(system: System) -> bool:
+    """Return whether a shutdown has begun that starts no more virtual actors."""
+    return system.closing and gate_for_virtual_actors(system) is None
+
+
 def _forward(cell: Cell, envelope: MessageEnvelope) -> None:
     """Deliver a message that the actor's previous instance left unhandled."""
     reply = envelope.reply
@@ -429,7 +444,8 @@ class Activations(Part):
         how = replace(activation.props)
         name = activation.name.path.removeprefix("/")
         factory = self.factories.get(activation.kind, activation.kind)
-        cell = create(self.system, None, factory, name, how)
+        gate = gate_for_virtual_actors(self.system) if self.system.closing else None
+        cell = create(self.system, None, factory, name, how, despite_shutdown=gate is not None)
         assert isinstance(cell, ConfiguredCell)
         configuration = cell.settings
         if inbox_at_server(cell) is not None:
@@ -455,6 +471,8 @@ class Activations(Part):
             # The actor's id is added to the registry store during startup. So force a full startup,
             # even if the actor has no `on_started`.
             cell.extras.starting = True
+        if gate is not None:
+            gate.on_virtual_actor_started(cell)
         return cell
 
     def on_actor_stopped(self, activation: Activation) -> None:

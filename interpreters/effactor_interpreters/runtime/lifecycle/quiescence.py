@@ -53,11 +53,13 @@ class QuiescenceCheck:
         """Return some busy actors. Check recently active actors first, to avoid a full scan."""
         likely = dict.fromkeys(self._busy)
         gate: object = self._system.world
+        has_drained = False
         if isinstance(gate, ShutdownGate):
+            has_drained = gate.has_drained
             likely.update(gate.receivers)
             gate.receivers.clear()
         busy = [cell for cell in likely if is_busy(cell)]
-        if busy:
+        if busy or has_drained:
             return busy
         return [cell for cell in self._system.cells.values() if is_busy(cell)]
 

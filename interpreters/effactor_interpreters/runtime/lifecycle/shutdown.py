@@ -23,6 +23,8 @@ Invariants:
 * In each mode, actors stop in turn, the latest first, so that `on_stopped` can use earlier ones. An
   urgent mode first ends their work (`EndWork`). Virtual actors stop at the same time; the others
   only with `together`, or after the deadline.
+* A graceful shutdown starts a virtual actor for each message from inside, also from `on_stopped`.
+  Those that start while others stop are drained and stopped before the next older actor stops.
 * Only the deadline interrupts `on_stopped`. `GRACE` seconds later, whatever still runs is logged
   and abandoned. So a shutdown with a timeout ends, unless a handler blocks the event loop.
 
@@ -47,13 +49,14 @@ from functools import partial
 from inspect import isawaitable
 from itertools import islice
 from sys import maxsize
-from typing import TYPE_CHECKING, Final, NamedTuple, cast
+from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias, cast
 
 from effactor._internal.arguments import to_seconds
 from effactor._internal.context_managers import contextmanager
 from effactor.actors._supervision import When, check_shutdown_mode
 from effactor.topics._consumer_group import backlog_fits
 from effactor_interpreters.fibers.frames import innermost_waits
+from effactor_interpreters.runtime.backlog.stash import take_stashed
 from effactor_interpreters.runtime.backlog.timer_pause import TimerPause
 from effactor_interpreters.runtime.lifecycle.cancelled_handlers import force_stop
 from effactor_interpreters.runtime.lifecycle.finishing_runs import (
@@ -66,7 +69,7 @@ from effactor_interpreters.runtime.lifecycle.start_and_stop import (
     end_back_off,
     stop_idle,
 )
-from effactor_interpreters.runtime.state.cell import is_busy
+from effactor_interpreters.runtime.state.cell import Cell, is_busy
 from effactor_interpreters.runtime.state.parts import Part
 from effactor_interpreters.runtime.state.replies import Callback, ProgramWait
 from effactor_interpreters.runtime.state.system_messages import EndWork, StopRequest
@@ -79,7 +82,6 @@ if TYPE_CHECKING:
     from effactor.actors._ref import HowToStop
     from effactor.actors._supervision import ShutdownMode
     from effactor_interpreters.fibers.timer_handle import TimerHandle
-    from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.runtime.state.world import World
 
@@ -92,6 +94,11 @@ GRACE: Final = 1.0
 _PAUSE_AFTER_DRAIN: Final = 0.5
 """For how many seconds the timers stay paused while the actors stop. Most systems have stopped by
 then, without the overdue ticks. Later, an `on_stopped` may be waiting for another actor's timer.
+"""
+
+_MAX_ROUNDS: Final = 10
+"""How many times in a row we stop the virtual actors that an `on_stopped` has started. The hooks of
+the last round start no actors, so hooks that wake each other do not delay the shutdown for ever.
 """
 
 _STOPS_PER_TURN: Final = 1000
@@ -147,6 +154,10 @@ class _StopGroup(NamedTuple):
     request: StopRequest
 
 
+_StopPlan: TypeAlias = "Iterator[_StopGroup | None]"
+"""The groups of actors to stop, in order. None means a wait until the actors are idle."""
+
+
 def shutdown_of(system: System) -> Shutdown:
     """Return the system's `Shutdown` object, creating it on first use."""
     return system.parts.find(Shutdown) or system.parts.attach(Shutdown(system))
@@ -167,6 +178,8 @@ def has_deadline_ahead(system: System) -> bool:
 class Shutdown(Part):
     """Carries out the shutdown of one system."""
 
+    _gate: ShutdownGate  # exists from the phase CLOSING on
+
     def __init__(self, system: System) -> None:
         self.phase: ShutdownPhase = ShutdownPhase.RUNNING
         self.is_killed: bool = False  # true if the simulator has killed the system's process
@@ -175,7 +188,7 @@ class Shutdown(Part):
         self._deadline: float | None = None
         self._timer: TimerHandle | None = None
         self._by = f"the shutdown of /{system.name}"
-        self._groups: Iterator[_StopGroup] = iter(())  # the groups of actors still to be stopped
+        self._groups: _StopPlan = iter(())  # the groups of actors still to be stopped
         self._ended = asyncio.Event()
         self._begun = asyncio.Event()
         self._suspending: asyncio.Task[None] | None = None
@@ -378,7 +391,7 @@ class Shutdown(Part):
             # The final stop of a simulated run has the mode "now", and the run has its own report.
             if mode != "now" or not self._system.world.is_simulated:
                 log_unfinished_runs(self._system)
-            self._close()
+            self._close(mode)
         if timeout is not None:
             self._set_deadline(timeout)
         if _BY_URGENCY.index(mode) > _BY_URGENCY.index(self._mode):
@@ -388,15 +401,17 @@ class Shutdown(Part):
         elif begins:
             self.advance()
 
-    def _close(self) -> None:
+    def _close(self, mode: ShutdownMode) -> None:
         """Start rejecting messages from outside, and interrupt all running programs."""
         self.phase = ShutdownPhase.CLOSING
         self._stop_waiting_for_runs()
         system = self._system
         system.refuse_new_actors()
         system.on_emptied = self.advance
+        self._gate = ShutdownGate(system)
+        self._gate.starts_virtual_actors = mode == "graceful"
         # `ShutdownGate` implements `World` through `__getattr__`, which type checkers cannot see.
-        system.world = cast("World", ShutdownGate(system))
+        system.world = cast("World", self._gate)
         # Stop calling handlers directly, so that every ask has to pass the `ShutdownGate`.
         system.time_slice.disable()
         for cell in list(system.cells.values()):
@@ -480,6 +495,7 @@ class Shutdown(Part):
         offered = [part.drain() for part in self._system.parts]
         work = [awaitable for awaitable in offered if awaitable is not None]
         if not work:
+            self._gate.has_drained = True
             self._stop("graceful")
             return
         loop: asyncio.AbstractEventLoop = self._system.loop
@@ -495,6 +511,8 @@ class Shutdown(Part):
     def _stop(self, stop_mode: HowToStop, phase: ShutdownPhase = ShutdownPhase.STOPPING) -> None:
         """Stop the actors group by group, in the order given by `_groups_in_order`."""
         self.phase = phase
+        self._gate.starts_virtual_actors = stop_mode == "graceful"
+        self._gate.started.clear()  # the new plan includes them
         self._system.timers.end(None)
         self._resume_timers_within(_PAUSE_AFTER_DRAIN)
         at_once = phase is ShutdownPhase.KILLING or self._system.stops_together
@@ -510,7 +528,7 @@ class Shutdown(Part):
         self._stop_next()
         self.advance()
 
-    def _groups_in_order(self, stop_mode: HowToStop) -> Iterator[_StopGroup]:
+    def _groups_in_order(self, stop_mode: HowToStop) -> _StopPlan:
         """Yield the groups of actors to stop, in order. The actors in a group stop concurrently.
 
         Virtual actors stop first. The other top-level actors follow one by one, newest first, so
@@ -524,16 +542,42 @@ class Shutdown(Part):
         roots = [cell for cell in cells if cell.parent is None]
         together = self._system.stops_together
         first = [cell for cell in roots if together or activation_of(cell) is not None]
+        _refuse_stashed(first)
         yield _StopGroup(first, request)
+        yield from self._groups_of_started_actors(request)
         # Stop the remaining top-level actors. `roots` also includes the actors in `first`, but the
         # caller skips actors that have already stopped.
         while roots:
             yield _StopGroup([roots.pop()], request)
+            if self._gate.started:
+                yield from self._groups_of_started_actors(request)
+        self._gate.starts_virtual_actors = False
+
+    def _groups_of_started_actors(self, request: StopRequest) -> _StopPlan:
+        """Drain and stop the virtual actors that have started while the last group stopped."""
+        gate = self._gate
+        if not gate.started:
+            return
+        rounds = 0
+        while gate.started:
+            rounds += 1
+            self._pause_timers()  # a heartbeat could otherwise start an actor again in each round
+            yield None
+            cells = gate.started
+            gate.started = []
+            gate.starts_virtual_actors = rounds < _MAX_ROUNDS
+            _refuse_stashed(cells)
+            yield _StopGroup(cells, request)
+        gate.starts_virtual_actors = True
+        self._resume_timers_within(_PAUSE_AFTER_DRAIN)
 
     def _stop_next(self) -> None:
         """Stop the next group of actors, and arrange to continue once they have all stopped."""
         groups = self._groups
         for group in groups:
+            if group is None:
+                self._system.world.when_quiet(self._system, partial(self._continue_plan, groups))
+                return
             remaining: list[Cell] = []
             for cell in group.cells:
                 # Most actors are idle and need no cleanup, so we can stop them without a message.
@@ -545,7 +589,12 @@ class Shutdown(Part):
                 self._send_stops(iter(remaining), group.request)
                 return
 
-    def _stop_next_after(self, cells: list[Cell], groups: Iterator[_StopGroup]) -> None:
+    def _continue_plan(self, groups: _StopPlan) -> None:
+        if groups is self._groups:
+            self._stop_next()
+            self.advance()
+
+    def _stop_next_after(self, cells: list[Cell], groups: _StopPlan) -> None:
         """Stop the next group once all *cells* have stopped.
 
         Do nothing if a more urgent shutdown request has replaced *groups* by then.
@@ -608,6 +657,14 @@ class Shutdown(Part):
         if self._timer is not None:
             self._timer.cancel()
         self._ended.set()
+
+
+def _refuse_stashed(cells: list[Cell]) -> None:
+    """Empty the stashes of the virtual actors, whose messages would start them again."""
+    for cell in cells:
+        if cell.extras_if_made and cell.extras.stashed and activation_of(cell) is not None:
+            for item in take_stashed(cell):
+                Cell.refuse(cell, item)  # `cell.refuse` would keep the item for the next start
 
 
 def _actor_that_waits_for_caller(system: System) -> Cell | None:

@@ -12,6 +12,7 @@ from contextvars import Context, ContextVar
 from typing import TYPE_CHECKING, Any, Final, override
 
 from effactor.actors._errors import ActorStopped
+from effactor_interpreters.runtime.lifecycle.start_and_stop import activation_of
 from effactor_interpreters.runtime.state.dead_letters import CLOSED
 from effactor_interpreters.runtime.state.envelope import (
     unpack_item,
@@ -19,7 +20,7 @@ from effactor_interpreters.runtime.state.envelope import (
 )
 from effactor_interpreters.runtime.state.runs import ProgramRun
 from effactor_interpreters.runtime.state.system_messages import SystemMessage
-from effactor_interpreters.runtime.turns.turn import IDLE
+from effactor_interpreters.runtime.turns.turn import IDLE, STOPPED
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -61,6 +62,10 @@ class ShutdownGate:
     Three kinds of senders count as inside: the system's actors, tasks that their handlers start
     from now on, and interrupted programs. The programs count because their cleanup may need the
     actors.
+
+    Attributes:
+        starts_virtual_actors: Whether a message from inside may still start its virtual actor.
+        has_drained: Whether all actors have been idle once. Since then, only `receivers` got work.
     """
 
     # Never call handlers directly, because that would skip the sender check in `deliver`.
@@ -79,6 +84,9 @@ class ShutdownGate:
         self._marked_routers: set[Cell] = set()
         # The actors that have received a message since `QuiescenceCheck` last cleared this dict.
         self.receivers: dict[Cell, None] = {}
+        self.has_drained: bool = False
+        self.starts_virtual_actors: bool = False
+        self.started: list[Cell] = []  # the new virtual actors, which the shutdown has yet to stop
         for cell in system.cells.values():
             if cell.state != IDLE or cell.own_router is not None:
                 self._mark_as_inside(cell)
@@ -102,7 +110,7 @@ class ShutdownGate:
         """Return whether *item* may be delivered. If not, fail the ask or record a dead letter."""
         content, reply = unpack_item(item)
         message = unwrap_message(content)
-        if isinstance(message, SystemMessage) or cell.closed:
+        if isinstance(message, SystemMessage) or _refuses_messages(cell):
             return True
         if self.is_inside():
             # Remember the receiver, so that the shutdown waits for it. We do not wait for actors in
@@ -126,6 +134,12 @@ class ShutdownGate:
             return sender in self._runs
         return getattr(sender, "system", None) is system  # a plain task has no `system`
 
+    def on_virtual_actor_started(self, cell: Cell) -> None:
+        """Let the shutdown wait for a new virtual actor and stop it, and let the actor send."""
+        self.started.append(cell)
+        self.receivers[cell] = None
+        self._mark_as_inside(cell)
+
     def _mark_as_inside(self, cell: Cell) -> None:
         """Allow an actor's handlers to send messages, and make its mailbox check senders."""
         mailbox = cell.mailbox
@@ -148,6 +162,19 @@ class ShutdownGate:
             # context, because `_INSIDE` is already set in it.
             with suppress(RuntimeError):
                 context.run(_INSIDE.set, self._system)
+
+
+def _refuses_messages(cell: Cell) -> bool:
+    """A virtual actor that is still stopping does not: it keeps them for its next start."""
+    return cell.closed and (cell.state == STOPPED or activation_of(cell) is None)
+
+
+def gate_for_virtual_actors(system: System) -> ShutdownGate | None:
+    """Return the gate of a shutdown that still starts virtual actors, or None."""
+    gate: object = system.world
+    if isinstance(gate, ShutdownGate) and gate.starts_virtual_actors and not system.is_closed:
+        return gate
+    return None
 
 
 def context_inside(system: System) -> Context:
