@@ -70,6 +70,12 @@ def slots_of(cls: Any) -> Mapping[str, MemberDescriptorType]:
     return {name: each for name, each in members.items() if type(each) is MemberDescriptorType}
 
 
+def caches_hash(cls: Any) -> bool:
+    """Return whether attrs has generated a caching `__hash__` for the class."""
+    code = getattr(cls.__hash__, "__code__", None)
+    return code is not None and ATTRS_HASH in code.co_names
+
+
 def undeclared_attributes(
     value: object, fields: Container[str], slots: Mapping[str, MemberDescriptorType]
 ) -> dict[str, object]:
