@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
+from functools import partial
 from typing import Any, final
 
 import effactor.programs._structure as structure
-from effactor.programs._program import AnyProgram, FlatMap, Program, Pure
+from effactor.programs._effects import Table
+from effactor.programs._program import AnyProgram, FlatMap, Handle, Program, Pure
 
 
 @final
@@ -16,7 +18,8 @@ class Again:
 
     Return it from a program that would otherwise loop forever, so that its journal stays short.
     The finalizers of the program run, and its forks end. Then the run continues with *program*,
-    under the same id. Signals that were not received still wait.
+    under the same id. Signals that were not received still wait. The `handle(...)` around the
+    whole run also wraps *program*, unless that is wrapped in one of its own.
 
     `run_free`, the simulator and `dry_run` continue in the same way. Only the result of a whole run
     counts: to a program that calls this one, an `Again` is an ordinary value.
@@ -47,10 +50,28 @@ def in_rounds(program: AnyProgram) -> Program[Any, Any]:
 
     This loop uses constant memory.
     """
-    return FlatMap(Round(program), _after_round)
+    return FlatMap(Round(program), partial(_after_round, _handlers_around(program)))
 
 
-def _after_round(result: object) -> Program[Any, Any]:
-    if type(result) is Again:
-        return in_rounds(result.program)
-    return Pure(result)
+def rounds_after(ended: AnyProgram, again: Again) -> Program[Any, Any]:
+    """Return the rest of the run whose first program, *ended*, has returned *again*."""
+    return _after_round(_handlers_around(ended), again)
+
+
+def _after_round(handlers: list[Table], result: object) -> Program[Any, Any]:
+    if type(result) is not Again:
+        return Pure(result)
+    program = result.program
+    if not _handlers_around(program):
+        for table in reversed(handlers):
+            program = Handle(program, table)
+    return in_rounds(program)
+
+
+def _handlers_around(program: AnyProgram) -> list[Table]:
+    """List the tables of the `handle` calls that wrap the whole of *program*, outermost first."""
+    tables: list[Table] = []
+    while isinstance(program, Handle):
+        tables.append(program.table)
+        program = program.source
+    return tables

@@ -59,6 +59,37 @@ def test_children_and_limits_need_no_actor_system() -> None:
     assert run_free(Limit("api", 1).with_permit(free_run_child(count_down(3)))) == "done"
 
 
+class Tick(Effect[str]):
+    pass
+
+
+@program
+def ticks(rounds: int, seen: tuple[str, ...] = ()) -> Do[Any, Any, Tick]:
+    seen += ((yield from perform(Tick())),)
+    return Again(ticks(rounds - 1, seen)) if rounds > 1 else seen
+
+
+passing_on: Any = handle(Tick)(lambda tick: perform(tick).map(str.upper))
+ticking: Any = handle(Tick)(lambda _: "tick")
+
+
+async def test_the_handlers_around_a_run_stay_in_their_order_after_each_again(
+    system: ActorSystem,
+) -> None:
+    assert await system.run_free(ticking(passing_on(ticks(3)))) == ("TICK",) * 3
+
+
+def test_the_handlers_around_a_run_stay_after_again_without_a_system() -> None:
+    assert run_free(ticking(ticks(3))) == ("tick",) * 3
+    assert dry_run(ticking(ticks(3))).outcome == Succeeded(("tick",) * 3)
+
+
+def test_a_next_program_with_handlers_gets_only_those() -> None:
+    suffixing: Any = handle(Tick)(lambda tick: perform(tick).map("{}!".format))
+    first = ticking(suffixing(pure(Again(passing_on(ticks(2))))))
+    assert dry_run(first, answers={Tick: "dry"}).outcome == Succeeded(("DRY", "DRY"))
+
+
 def test_a_dry_run_shows_a_child_in_place_and_an_independent_run_as_one_line() -> None:
     child = Limit("api", 1).with_permit(free_run_child(doing(free_sleep(3))))
     trace = dry_run(child.then(free_progress(1)).then(free_start(count_down(2))))

@@ -98,7 +98,7 @@ async def check_runs(
         on_progress: Is called for each run and each of those values.
     """
     errors = CheckedRuns()
-    for step in cleanup_steps_from(environment.programs.functions()):
+    for step in cleanup_steps_from(environment.programs.workflow_code()):
         errors[f"{step.file}:{step.line}"] = RefusedBlock(step.block, step.refusal)
     for run in await engine.unfinished_ids():
         on_progress()

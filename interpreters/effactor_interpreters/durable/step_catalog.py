@@ -1,7 +1,7 @@
 """`StepCatalog`: the allowlist of functions, classes and topics that a step on Temporal may use.
 
 Whoever can write to the namespace can make a worker call anything on the list. So the list is made
-once, at the start, and has only what the programs can put into a step:
+once, at the start, and has only what the programs and their effect handlers can put into a step:
 
 - what their code uses as a value: `charge` in `free_call(charge)`, `billing.charge`, or a function
   in a dict that it mentions. What it only calls, as `run` in `run(["ls"])`, is not listed;
@@ -79,7 +79,7 @@ class StepCatalog:
         modules: Mapping[str, Mapping[str, object]],
         shared: Mapping[str, object],
     ) -> None:
-        """Build the catalog by searching *bodies*, the generator functions of the programs.
+        """Build the catalog by searching *bodies*: the programs' generators, and effect handlers.
 
         *modules* maps the name of each program's module to its globals.
         """

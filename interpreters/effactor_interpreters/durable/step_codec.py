@@ -70,9 +70,8 @@ class StepCodec:
     """Encodes and decodes the operations of steps."""
 
     def __init__(self, programs: Programs) -> None:
-        self._catalog = StepCatalog(
-            programs.functions(), programs.modules(), programs.values.shared
-        )
+        roots = [*programs.functions(), *(function for _, function in programs.handlers)]
+        self._catalog = StepCatalog(roots, programs.modules(), programs.values.shared)
         self._values = programs.values.with_extension(self)
 
     def dumps(self, operation: object) -> str:

@@ -19,7 +19,7 @@ from typing import Any, Final, Never, cast, overload
 from effactor._internal.quoting import quoted
 from effactor._internal.typevars import A
 from effactor.actors._errors import Deadlock, HandlerFailed
-from effactor.programs._again import Again, in_rounds
+from effactor.programs._again import Again, rounds_after
 from effactor.programs._effects import Perform, is_effect_class
 from effactor.programs._errors import CleanupFailed, Failed
 from effactor.programs._exits import Died, Exit, FailedWith, Succeeded
@@ -293,6 +293,6 @@ def run_free(
     owner = VirtualOwner()
     result = answer_of(owner.run(Fiber(ignoring_fiber_argument(operations), owner), program))
     if type(result) is Again:
-        result = run_free(in_rounds(result.program), handlers)
+        result = run_free(rounds_after(program, result), handlers)
     check_result(result, program)
     return cast("A", result)

@@ -186,7 +186,9 @@ def test_a_file_that_is_not_ours_is_refused_and_unchanged(file: Path, kind: str)
 
 @simulated
 async def test_a_handler_of_an_operation_is_refused_and_not_ignored() -> None:
-    with pytest.raises(TypeError, match=r"only subclasses of Effect; write handle\(on\(Sleep\)"):
+    with pytest.raises(
+        TypeError, match=r"only subclasses of Effect; write handlers=handle\(on\(Sleep\)"
+    ):
         await life(free_sleep(1), handlers={Sleep: print})
 
 

@@ -16,8 +16,8 @@ from effactor._internal.lazy_annotations import signature
 from effactor._internal.module_names import importable_module
 from effactor._internal.quoting import class_of, hiding_text, outlined, quoted
 from effactor.actors._run_inbox import INBOX_REFUSAL
-from effactor.programs._program import Block
-from effactor.programs._structure import function_name, is_program, require_program
+from effactor.programs._program import Block, Handle
+from effactor.programs._structure import function_behind, function_name, is_program, require_program
 from effactor.topics._errors import Undecodable, Unencodable, unencodable_as
 from effactor_interpreters.durable.records import formats
 from effactor_interpreters.durable.records.events import without_text
@@ -30,6 +30,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from effactor.coordination._handle import CoordinationHandle
+    from effactor.programs._effects import Table
     from effactor.programs._program import Program
     from effactor_interpreters.storage.outbox.message_secrets import IdSource
     from effactor_interpreters.storage.values import Values
@@ -140,16 +141,23 @@ class Programs:
 
     Attributes:
         values: Encodes the values that runs store.
+        handlers: The table of the `handle(...)` that wraps each run; empty if there is none.
         users: Maps each queue and semaphore to the id of the run that uses it.
         former: Older versions of the programs, whose calls we still accept. The crash sweep sets
             this, because the client still calls the old functions after an `upgrade`.
     """
 
     def __init__(
-        self, where: str, programs: Iterable[object], values: Values, argument: str = "programs"
+        self,
+        where: str,
+        programs: Iterable[object],
+        values: Values,
+        argument: str = "programs",
+        handlers: Table = (),
     ) -> None:
         check_type(where, argument, programs, Iterable, "a list of functions with @program")
         self.values: Values = values
+        self.handlers: Table = handlers
         self.users: WeakKeyDictionary[CoordinationHandle, str] = WeakKeyDictionary()
         self.former: list[object] = []
         self._definitions: dict[str, _ProgramDefinition] = {}
@@ -169,6 +177,10 @@ class Programs:
 
     def names(self) -> Collection[str]:
         return self._definitions.keys()
+
+    def with_handlers(self, call: Program[Any, Any, Any]) -> Program[Any, Any, Any]:
+        """Return the program that a run of *call* executes."""
+        return Handle(call, self.handlers) if self.handlers else call
 
     def check_has(self, where: str, program: object) -> None:
         """Raise unless *program* is a call of one of the registered programs."""
@@ -190,6 +202,7 @@ class Programs:
         is_cleanup: bool = False,
     ) -> ProgramCall:
         """Check that *program* is a call of one of the registered programs, and encode it."""
+        program = without_handlers(program, self.handlers)
         with self.values.naming_shared():
             signature = self._signature_of(where, program)
             name = program.function.function.__name__
@@ -239,9 +252,15 @@ class Programs:
 
     def _signature_of(self, where: str, program: Any) -> inspect.Signature:
         if not isinstance(require_program(where, "program", program), Block):
+            way_out = "move what surrounds the call into such a function"
+            if class_of(program) is Handle:
+                way_out = (
+                    "pass only the call, and give all its handlers to the workers, as in "
+                    "Durable(..., handlers=handle(...))"
+                )
             raise TypeError(
                 f"{where}: program must be a call of a function with @program, got "
-                f"{outlined(program)}; move what surrounds the call into such a function"
+                f"{outlined(program)}; {way_out}"
             )
         name = program.function.function.__name__
         definition = self._definitions.get(name)
@@ -284,6 +303,15 @@ class Programs:
         """Return the generator functions of the programs."""
         return [definition.body.function for definition in self._definitions.values()]
 
+    def workflow_code(self) -> list[Callable[..., Any]]:
+        """Return the functions at which a replay begins: the programs, and the effect handlers."""
+        functions = self.functions()
+        for _, handler in self.handlers:
+            function = function_behind(handler)
+            body = getattr(function, "__effactor_program__", None)
+            functions.append(function if body is None else body.function)
+        return functions
+
     def modules(self) -> dict[str, dict[str, Any]]:
         """Return the globals of each module that defines a program, by module name.
 
@@ -302,6 +330,13 @@ class Programs:
                     if class_of(value) is FunctionType and hasattr(value, "__effactor_program__")
                 ]
         return globals_by_module
+
+
+def without_handlers(program: Any, handlers: Table) -> Any:
+    """Return the program that *handlers* wrap, or *program* itself if they do not wrap it."""
+    if class_of(program) is Handle and program.table == handlers:
+        return program.source
+    return program
 
 
 def programs_in(module: object) -> list[object]:

@@ -11,7 +11,7 @@ from effactor._steps.running_calls import IN_HANDLER, current_call
 from effactor._steps.scopes import current_scope
 from effactor._steps.work import unstored_work
 from effactor.actors._errors import ActorStopped
-from effactor.programs._again import Again, in_rounds
+from effactor.programs._again import Again, rounds_after
 from effactor.programs._exits import FailedWith, Succeeded
 from effactor.programs._program import Program
 from effactor.programs._structure import require_program
@@ -60,10 +60,10 @@ async def run_free(system: System, program: Program[Any, Any], *, is_new: bool =
             outcome = await run.end()
         result = result_for_caller(system, outcome)
     if type(result) is Again:
-        # The program returned `Again`, which asks us to run another program. Wrap that program in
-        # `in_rounds`, which handles any further `Again` in a loop. The first program runs
-        # unwrapped, so that ordinary programs don't pay for the loop.
-        return await run_free(system, in_rounds(result.program), is_new=False)
+        # The program returned `Again`, which asks us to run another program. `rounds_after`
+        # handles any further `Again` in a loop. The first program runs outside of that loop, so
+        # that ordinary programs don't pay for it.
+        return await run_free(system, rounds_after(program, result), is_new=False)
     value: object = result
     # For most results, this condition saves the calls of `check_result`.
     if type(value) is Success or type(value) is Succeeded or isinstance(value, Program):

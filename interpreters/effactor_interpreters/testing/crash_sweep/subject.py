@@ -6,7 +6,7 @@ import asyncio
 import inspect
 from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, Never, final
 
 from effactor._internal.lazy_annotations import signature
 from effactor._internal.quoting import quoted
@@ -21,6 +21,7 @@ from effactor_interpreters.storage.django_databases import is_in_django_tests
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping, Sequence
 
+    from effactor.programs._effects import Handling
     from effactor.programs._program import Program
     from effactor_interpreters.durable.records.programs import AnyFunction
     from effactor_interpreters.runtime.system.actor_system import ActorSystem
@@ -129,7 +130,7 @@ class Subject:
     on_start: Callable[[ActorSystem], object] | None
     signals: Sequence[GivenSignal]
     actors: Actors
-    handlers: Mapping[type[Any], Callable[[Any], Any]] | None
+    handlers: Handling[Never, Any, Any] | Mapping[type[Any], Callable[[Any], Any]] | None
     shared: Mapping[str, object] | None
     servers: RealServers
     max_steps: int
