@@ -6,6 +6,7 @@ class names.
 
 from __future__ import annotations
 
+import builtins
 import ipaddress
 import re
 from pathlib import PurePosixPath, PureWindowsPath
@@ -18,6 +19,12 @@ from returns.unsafe import unsafe_perform_io
 
 if TYPE_CHECKING:
     from collections.abc import Callable
+
+FROZENDICT: Final[Any] = getattr(builtins, "frozendict", None)
+"""The builtin `frozendict`, or None before Python 3.15."""
+
+SENTINEL: Final[Any] = getattr(builtins, "sentinel", None)
+"""The builtin `sentinel`, or None before Python 3.15."""
 
 WRITTEN_AS_TEXT: Final = (
     PurePosixPath,
@@ -40,6 +47,11 @@ UNWRAP: Final[dict[type[Any], Callable[[Any], object]]] = {
     IOFailure: lambda result: unsafe_perform_io(result.failure()),
 }
 """Maps each container class of the `returns` library to a function that extracts its value."""
+
+
+def is_sentinel(value: object) -> bool:
+    """Return whether the builtin `sentinel` has made *value*."""
+    return type(value) is SENTINEL
 
 
 def is_zone_name(key: str) -> bool:

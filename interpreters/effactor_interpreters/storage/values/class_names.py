@@ -19,8 +19,9 @@ import sys
 from collections.abc import Collection, Iterator, Mapping
 from functools import lru_cache
 from importlib import import_module
-from types import ModuleType
-from typing import Any, Final, final
+from types import FunctionType, ModuleType
+from typing import Any, Final, TypeVar, final
+from urllib.parse import quote, unquote
 from weakref import WeakKeyDictionary
 
 from effactor._internal.module_names import (
@@ -35,6 +36,13 @@ from effactor.topics._renames import Renames
 from effactor_interpreters.storage.django_databases import has_django_app
 from effactor_interpreters.storage.values.refusal import MissingClass
 
+# These begin the tags that hold the name of a class: that of a generic model with its arguments,
+# and that of an enum's member which `_missing_` has made.
+GENERIC: Final = "generic "
+UNLISTED: Final = "unlisted "
+
+_TAG_WITH_NAMES: Final = re.compile(rf'"\$((?:{GENERIC}|{UNLISTED})[^"]*)"')
+_NAME_IN_TAG: Final = re.compile(r"[^ \[\],]*/[^\[\],]*")
 _MODULE_OF_NAME: Final = re.compile(r'"\$?([^\W\d][\w.-]*):[\w.=]+"')
 _PUBLIC_MODULE: Final = re.compile(r"effactor(\.(?!cli|testing)[a-z]\w*)*")
 
@@ -148,6 +156,23 @@ def declared_name(cls: type[Any]) -> str:
     return f"{module_of(cls)}:{cls.__qualname__}".removeprefix("builtins:")
 
 
+def name_in_tag(name: str) -> str:
+    """Write a stored name without a colon, so that earlier releases take its tag for a new one."""
+    return quote(name, safe=":=").replace(":", "/")
+
+
+def name_from_tag(text: str) -> str:
+    """Undo `name_in_tag`."""
+    return unquote(text.replace("/", ":"))
+
+
+def names_in(tag: str) -> list[str]:
+    """List the stored names with a module in *tag*, beginning with that of the value's class."""
+    if tag.startswith((GENERIC, UNLISTED)):
+        return [name_from_tag(text) for text in _NAME_IN_TAG.findall(tag)]
+    return [tag] if ":" in tag else []
+
+
 def is_always_found(name: str) -> bool:
     """Return whether a stored name is that of a builtin or of effactor, and so needs no import."""
     return ":" not in name or is_effactor_module(name.partition(":")[0])
@@ -175,6 +200,8 @@ def unloaded_modules(text: str) -> list[str]:
     if '"!class"' not in text and '"!unnamed"' not in text:
         return []
     modules: list[str] = _MODULE_OF_NAME.findall(text)
+    for tag in _TAG_WITH_NAMES.findall(text):
+        modules += [name.partition(":")[0] for name in names_in(tag)]
     return [name for name in modules if not is_effactor_module(name) and not is_loaded(name)]
 
 
@@ -183,13 +210,71 @@ def _possible_names(cls: type[Any]) -> Iterator[str]:
     yield declared_name(cls)
     # A class that was created by a function, or in C, may be bound to any variable, so search all
     # modules.
-    others = sorted(sys.modules.keys() - {"__main__", "builtins", "sys"})
-    for module in (cls.__module__, *others, "__main__"):
-        if is_effactor_module(module):
-            continue
-        for variable, content in list(_variables(sys.modules.get(module)).items()):
-            if content is cls:
-                yield f"{importable_module(module)}:{variable}={cls.__name__}"
+    for module, variable, content in _all_variables(cls.__module__, sorted(sys.modules)):
+        if content is cls:
+            yield f"{importable_module(module)}:{variable}={cls.__name__}"
+
+
+def _all_variables(home: str, modules: list[str]) -> Iterator[tuple[str, str, object]]:
+    """Yield the module, name and content of each variable in *home*, and then in *modules*."""
+    others = [module for module in modules if module not in {"__main__", "builtins", "sys"}]
+    for module in (home, *others, "__main__"):
+        if not is_effactor_module(module):
+            for variable, content in list(_variables(sys.modules.get(module)).items()):
+                yield module, variable, content
+
+
+def name_of_variable(value: object) -> str | None:
+    """Return a name under which `variable_at` finds *value*, such as an alias or a sentinel."""
+    home = getattr(value, "__module__", "")
+    own_name = f"{importable_module(home)}:{getattr(value, '__name__', '')}"
+    if variable_at(own_name) is value:
+        return own_name
+    # A module is listed when its import has ended, so one that defines the value comes before those
+    # that import it.
+    for module, variable, content in _all_variables(home, list(sys.modules)):
+        if content is value and variable.isidentifier():
+            return f"{importable_module(module)}:{variable}"
+        if type(value) is TypeVar:
+            for path, scope in _scopes_in(variable, content):
+                if _type_parameter(scope, value.__name__) is value:
+                    return f"{importable_module(module)}:{path}.{value.__name__}"
+    return None
+
+
+def _scopes_in(variable: str, content: object) -> list[tuple[str, object]]:
+    """List what may declare type parameters in a variable: itself, and the methods of a class."""
+    members = _variables(content).items() if issubclass(type(content), type) else ()
+    return [(variable, content), *((f"{variable}.{name}", member) for name, member in members)]
+
+
+def _type_parameter(scope: Any, name: str) -> object:
+    """Return the `T` of a function or class that is defined like `def first[T]`, or None."""
+    if issubclass(type(scope), classmethod | staticmethod):
+        scope = scope.__func__
+    parameters = _variables(scope).get("__type_params__")
+    if type(scope) is FunctionType:
+        parameters = scope.__type_params__
+    if type(parameters) is not tuple:
+        return None
+    declared: tuple[Any, ...] = parameters  # pyright: ignore[reportUnknownVariableType]
+    return next((each for each in declared if each.__name__ == name), None)
+
+
+def variable_at(name: str) -> object:
+    """Return the variable or type parameter with a name such as `shop:Cart.EMPTY`, or None."""
+    module, _, path = name.rpartition(":")
+    homes = [module or "builtins"]
+    if module == importable_module("__main__"):
+        homes.insert(0, "__main__")
+    for home in homes:
+        found: object = sys.modules.get(home)
+        for part in path.split("."):
+            member = _member(found, part)
+            found = _type_parameter(found, part) if member is None else member
+        if found is not None:
+            return found
+    return None
 
 
 def _variables(scope: object) -> Mapping[str, object]:
@@ -244,15 +329,9 @@ def _loaded_class(name: str) -> Any:
     module, _, path = name.rpartition(":")
     if _PUBLIC_MODULE.fullmatch(module) and path in _exported_names(module):
         getattr(sys.modules[module], path)
-    homes = [module or "builtins"]
-    if module == importable_module("__main__"):
-        homes.insert(0, "__main__")
-    for home in homes:
-        found: object = sys.modules.get(home)
-        for part in path.split("."):
-            found = _member(found, part)
-        if issubclass(type(found), type):
-            return found
+    found = variable_at(name)
+    if issubclass(type(found), type):
+        return found
     return _private_class(module, path) if is_effactor_module(module) else None
 
 
