@@ -58,6 +58,14 @@ def paid() -> list[int]:
     return [order.paid for order in Order.objects.all()]
 
 
+def in_another_request(view: Callable[[], object]) -> None:
+    with ThreadPoolExecutor(1) as pool:
+        try:
+            pool.submit(view).result(WAIT)
+        finally:
+            pool.submit(connections.close_all)
+
+
 # ---------------------------------------------------------------- views
 
 
@@ -165,15 +173,24 @@ def test_a_wrong_call_is_refused_before_the_commit() -> None:
 
 
 @commits
-def test_a_run_that_ends_right_after_the_commit_does_not_fail_its_signal(
-    caplog: pytest.LogCaptureFixture,
-) -> None:
+def test_a_run_that_ends_right_after_the_commit_lists_its_signal_as_unread() -> None:
     durable.start(fulfil(1), id="r")
     with transaction.atomic():
         transaction.on_commit(partial(durable.terminate, "r"))
         durable.signal("r", "shipped")
-    is_too_late = "signal: the run 'r' has ended, and receives no signal" in caplog.messages
-    assert is_too_late != IS_ON_POSTGRES
+    assert durable.status("r").unread_signals == ("shipped",)
+
+
+@commits
+def test_a_signal_whose_run_is_pruned_before_the_commit_is_logged(
+    caplog: pytest.LogCaptureFixture,
+) -> None:
+    durable.start(fulfil(1), id="r")
+    with transaction.atomic():
+        durable.signal("r", "shipped")
+        in_another_request(lambda: (durable.terminate("r"), durable.prune(0)))
+    assert ids() == []
+    assert "the run was pruned before the signal reached it" in caplog.text
 
 
 @commits
@@ -284,6 +301,33 @@ def test_a_rollback_leaves_neither_the_signal_nor_the_round(client: Client) -> N
             durable.result("top-up-1", timeout=WAIT)
     assert paid() == [1111]
     assert durable.status("top-up-1").rounds == 4
+
+
+@commits
+def test_signals_whose_round_ends_before_the_commit_begin_the_next_rounds() -> None:
+    def end_round() -> None:
+        with worker():
+            assert durable.result("r", timeout=WAIT) == [0, 1]
+
+    durable.signal("r", "value", [1], start=echo([0]))
+    with transaction.atomic():
+        durable.signal("r", "value", [2], key="second")
+        durable.signal("r", "value", [3])
+        in_another_request(end_round)
+    durable.signal("r", "value", [2], key="second")
+    with worker():
+        assert durable.result("r", timeout=WAIT) == [0, 3]
+    assert durable.status("r").rounds == 3
+
+
+@commits
+def test_a_signal_whose_round_is_terminated_before_the_commit_waits() -> None:
+    durable.signal("r", "value", [1], start=echo([0]))
+    with transaction.atomic():
+        durable.signal("r", "value", [2])
+        in_another_request(partial(durable.terminate, "r"))
+    status = durable.status("r")
+    assert (status.state, status.waiting_signals) == ("cancelled", 2)
 
 
 @commits

@@ -128,6 +128,20 @@ def admit_all() -> Transaction[Admitted]:
     return (yield from _admit((yield from execute(_LOCK_ALL))))
 
 
+def admit_late_signal(item: NewItem, key: str | None, now: float) -> Transaction[Admitted]:
+    """Admit a signal that has no row, because its user's transaction was in another database.
+
+    Raise `LookupError` if it cannot be performed.
+    """
+    request = _Signal(item.run, now, item.key, item.body, item.link, key, item.secret, None)
+    after_end: dict[str, None] = {}
+    try:
+        yield from _signal(request, after_end)
+    except _Refused as refusal:
+        raise LookupError(str(refusal)) from None
+    return Admitted(1, [], (yield from _record_waiting(after_end)))
+
+
 def set_aside(number: int, error: str) -> Transaction[list[SetAside]]:
     """Keep a request for an operator. Return [] if somebody else has dealt with it."""
     rows = yield from execute(_SET_ASIDE, number, error)
@@ -169,12 +183,16 @@ def _admit(rows: Sequence[Row]) -> Transaction[Admitted]:
             done.append(number)
     if done:
         yield from execute("DELETE FROM effactor_requests WHERE n {IN $1}", done)
+    return Admitted(len(rows), refused, (yield from _record_waiting(after_end)))
+
+
+def _record_waiting(runs: Iterable[str]) -> Transaction[list[waiting_signals.WaitingSignals]]:
     waiting: list[waiting_signals.WaitingSignals] = []
-    for run in after_end:
+    for run in runs:
         signals = yield from waiting_signals.record(run)
         if signals is not None:
             waiting.append(signals)
-    return Admitted(len(rows), refused, waiting)
+    return waiting
 
 
 def _decode(columns: Row) -> _Start | _Signal:
