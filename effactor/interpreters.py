@@ -14,6 +14,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.fibers.synchronous import run_free
     from effactor_interpreters.runtime.state.dead_letters import DeadLetter
     from effactor_interpreters.runtime.system.actor_system import ActorSystem
+    from effactor_interpreters.runtime.system.runs_protocol import Runs
     from effactor_interpreters.runtime.system.tracing import trace_messages
     from effactor_interpreters.simulation.exploration.explore import (
         SimulationFailure,
@@ -28,6 +29,7 @@ __all__ = [
     "ActorSystem",
     "DeadLetter",
     "Request",
+    "Runs",
     "SimulatedRun",
     "Simulation",
     "SimulationFailure",
@@ -47,6 +49,7 @@ _LAZY_NAMES = {
     "ActorSystem": "effactor_interpreters.runtime.system.actor_system",
     "DeadLetter": "effactor_interpreters.runtime.state.dead_letters",
     "Request": "effactor_interpreters.fibers.own_interpreters",
+    "Runs": "effactor_interpreters.runtime.system.runs_protocol",
     "SimulatedRun": "effactor_interpreters.simulation.scenario.run",
     "Simulation": "effactor_interpreters.simulation.scenario.simulation",
     "SimulationFailure": "effactor_interpreters.simulation.exploration.explore",

@@ -289,7 +289,7 @@ class RunStuck(EffactorError):
 
 
 class RunCancelled(EffactorError):
-    """A durable run was cancelled, so it has no result.
+    """A run was cancelled, so it has no result.
 
     Attributes:
         id: The id of the run.

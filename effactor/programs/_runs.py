@@ -2,16 +2,17 @@
 
 from __future__ import annotations
 
-from typing import Any, Never, final, overload, override
+from typing import Any, Final, Never, final, overload, override
 
 import effactor.programs._structure as structure
 from effactor._internal.arguments import check_type
-from effactor._internal.input_limits import USE_A_HASH, check_name
+from effactor._internal.input_limits import USE_A_HASH, check_key, check_name
 from effactor._internal.quoting import outlined, quoted, quoted_name
 from effactor._internal.typevars import A, E, E_co, F
 from effactor.programs._again import Again
 from effactor.programs._operation import Operation, R_co
 from effactor.programs._program import Block, Program
+from effactor.programs._signals import check_signal_name
 
 
 @final
@@ -83,7 +84,8 @@ def free_run_child(
 
     In a durable run, the child has a journal and a status of its own, and any replica may run
     it. Its effects go to the `handlers` of `Durable`, and not to a `handle` of its parent. All
-    other interpreters run it in place.
+    other interpreters run it in place. Wherever the parent has an id, as in `system.runs`, the
+    child gets none of the parent's signals, and can be reached by its own *id*.
 
     An interrupt cancels the child, and waits for its finalizers. So `gather`, `race`, `timeout` and
     `fork` work as with any program. If the child returns `Again`, the parent waits for its last
@@ -94,11 +96,11 @@ def free_run_child(
 
     Args:
         call: A call of a function with `@program`. In a durable run, that is one of the `programs`.
-        id: The id of the durable child; by default one that begins with the parent's.
+        id: The id of the child. That of a durable child begins with the parent's by default.
 
     Returns:
         A program with the result, failure or defect of the child. It raises `RunCancelled` if
-        somebody else cancels the child, and `ValueError` if a durable run has this id already.
+        somebody else cancels the child, and `ValueError` if another run has this id already.
 
     Raises:
         TypeError: If *call* is another kind of program.
@@ -110,8 +112,8 @@ def free_run_child(
 def free_start(call: Program[Any, Any, F], *, id: str | None = None) -> Program[str, Never, F]:  # noqa: A002
     """Start an independent run without waiting for it, unless a run with this id exists.
 
-    A durable run starts a durable run, which outlives it. Under `run_free`, the new run is a task
-    of the system: its failure is logged, and the shutdown interrupts it. A dry run only lists it.
+    A durable run starts a durable run, which outlives it. In memory, the new run is one of
+    `system.runs`: its failure is logged, and the shutdown interrupts it. A dry run only lists it.
     In the handler of a persistent actor, in a system with a `Durable`, it starts a durable run
     if and only if the handler's state is stored.
 
@@ -156,6 +158,43 @@ def other_call_error(run: str) -> ValueError:
     )
 
 
+def other_start_error(where: str, run: str, owner: str, other: str, hint: str = "") -> ValueError:
+    """Return the error of a `start` of the call *other*, whose id belongs to the call *owner*."""
+    difference = " with other arguments" if owner == other else f", not to {other}"
+    return ValueError(
+        f"{where}: the id {quoted(run)} belongs to {owner}{difference}; use another id{hint}"
+    )
+
+
+FAILED_BEFORE: Final = "start: the run %s has failed before, and is not started again; use a new id"
+"""The warning about a repeated `start`."""
+
+
+def id_taken_error(child: str) -> ValueError:
+    """Return the error that `free_run_child` raises if the id *child* is already taken."""
+    return ValueError(
+        f"free_run_child: a run with the id {quoted(child)} exists; leave out id=, choose a new "
+        "one, or use free_start, which starts a run once for each id; in a workflow that has "
+        "rounds or returns Again, make a new id each time, for example from free_uuid()"
+    )
+
+
+def run_ended_error(run: str) -> LookupError:
+    """Return the error for sending a signal (without `start=`) to a run that has ended."""
+    return LookupError(f"signal: {receives_no_signal_text(run)}")
+
+
+def receives_no_signal_text(run: str) -> str:
+    return f"the run {quoted(run)} has ended, and receives no signal"
+
+
+def used_key_error(run: str, name: str, key: str) -> ValueError:
+    return ValueError(
+        f"signal: the run {quoted(run)} has had the key {quoted(key)} with a signal of another "
+        f"name than {quoted(name)}; give each signal its own key, for example by adding its name"
+    )
+
+
 def text_of_call(call: Block[Any, Any, Any], run: str | None) -> str:
     """Format a call as `name(arguments)`, followed by `as 'id'` if the run id *run* is given."""
     arguments = [quoted(value) for value in call.args]
@@ -186,3 +225,14 @@ def check_run_id(where: str, run: str) -> str:
         raise ValueError(f"{where}: id must be printable and not empty, got {quoted(run)}{way_out}")
     check_name(where, "id", run)
     return run
+
+
+def check_signal_arguments(run: str, name: str, key: str | None) -> None:
+    """Check the id, the name and the key that the user passes to `signal`."""
+    check_run_id("signal", run)
+    check_signal_name("signal", name)
+    check_type("signal", "key", key, str | None, "a string", "; write str(...)")
+    if key == "":
+        raise ValueError("signal: key must not be empty; pass None if the signal has none")
+    if key is not None:
+        check_key("signal", "key", key)

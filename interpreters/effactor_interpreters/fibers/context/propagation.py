@@ -331,12 +331,12 @@ class CarryingFiber(Fiber[Owner_co]):
         child.is_replayed = self.is_replayed
         return child
 
-    def in_span(self, frames: Frame, name: str, attempt: int | None = None) -> Frame:
+    def in_span(self, frames: Frame, name: str, **facts: object) -> Frame:
         """Start a span, and push a frame onto *frames* that ends the span when it is popped."""
         tracer = self.carrier.tracer
         if tracer is None or self.is_replayed():
             return frames
-        return SPAN, CurrentSpan(tracer, name, attempt=attempt), frames
+        return SPAN, CurrentSpan(tracer, name, "INTERNAL", None, **facts), frames
 
     @override
     def start(self, program: Any) -> Exit[Any, Any] | None:
@@ -352,7 +352,8 @@ class CarryingFiber(Fiber[Owner_co]):
         inner = program.source if type(program) is ExitOf else program
         has_own_span = isinstance(inner, Named | Operation)
         if not has_own_span and not self.is_in_span_of_message:
-            self.frames: Frame = self.in_span(None, f"run {name}")
+            run = None if self.signals is None else self.signals.run
+            self.frames: Frame = self.in_span(None, f"run {name}", run=run)
         return super().start(program)
 
     @override

@@ -80,7 +80,7 @@ class OwnerInSystem:
 
 
 class ProgramRun(OwnerInSystem):
-    """Represents one call of `run_free`, and owns the fiber that runs its program.
+    """One call of `run_free`, or one run of `system.runs`. It owns the fiber of its program.
 
     Attributes:
         id: The id of a run of `system.runs` or `free_start`; None for a call of `run_free`.
@@ -99,7 +99,7 @@ class ProgramRun(OwnerInSystem):
 
     @property
     def path(self) -> str:
-        """A path that identifies this run, such as `/checkout#1`. It is generated on first use."""
+        """A path that identifies this run, such as `/checkout#1`, or `/run order-7` for an id."""
         if self._path is None:
             self._path = f"/{self.system.number(name_of(self.program))}"
         return self._path
@@ -123,6 +123,14 @@ class ProgramRun(OwnerInSystem):
             return self.fiber.start(self.program)
         finally:
             system.running = previous
+
+    def begin_in_background(self, run_id: str, variables: Context) -> None:
+        """Give the run an id, and schedule its program. The caller sets `fiber.on_end`."""
+        self.id = run_id
+        self._path = path_of_run(run_id)
+        self._variables = variables
+        self.system.runs[self] = None
+        self.fiber.begin_with(self.program)
 
     async def end(self) -> Exit[Any, Any]:
         """Wait for the program to finish. Cancelling this call interrupts the program."""
@@ -157,6 +165,10 @@ class ProgramRun(OwnerInSystem):
                 self._variables.run(fiber.turn)
         finally:
             system.running = previous
+
+
+def path_of_run(run_id: str) -> str:
+    return f"/run {run_id}"
 
 
 @contextmanager

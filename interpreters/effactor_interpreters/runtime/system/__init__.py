@@ -28,7 +28,8 @@ In a program:
 * `run_free`: runs a program from a coroutine, as an actor or as a run of its own
 * `operations`: ask, tell, spawn, stop, `free_call`, `free_log` and the like; the table of them all
 * `streamed_asks`, `stream_loops`: `free_ask_stream`; opens sources, and `async for` over a stream
-* `independent_runs`: `free_start` outside of a durable run
+* `runs_in_memory`: the runs that have an id: `system.runs`, `free_start`, and their children
+* `runs_protocol`: `Runs`, which `system.runs` and `Durable` both satisfy
 * `retried_steps`: gives the attempts of a `retry` their key, under `run_free`
 
 Does not belong here: the data of a system (that is in `state`); its shutdown (that is in

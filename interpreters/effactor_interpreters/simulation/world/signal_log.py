@@ -77,7 +77,7 @@ class Route(NamedTuple):
     """Where a signal or an inbox message waits for its receiver.
 
     Attributes:
-        run: The id of a durable run, or "" for the programs in memory.
+        run: The id of a run, or "" for the inboxes in memory and the signals that name no run.
         name: The name of the signal. Each inbox has a reserved name.
     """
 
@@ -168,10 +168,10 @@ class SignalLog:
         if (moment := self._now()) is not None:
             self._entries.append(_Loss(moment, sender, inbox, route, message, message))
 
-    def on_given_back(self, name: str, item: object) -> None:
+    def on_given_back(self, route: Route, item: object) -> None:
         """Remove the note for a wait in memory that was interrupted before it could continue."""
         for entry in reversed(self._entries):
-            if isinstance(entry, _Receiving) and entry.route == ("", name) and entry.item is item:
+            if isinstance(entry, _Receiving) and entry.route == route and entry.item is item:
                 self._entries.remove(entry)
                 return
 

@@ -1,0 +1,420 @@
+"""Runs in memory that have an id: `system.runs`, `free_start`, and the children of such runs.
+
+Invariants:
+
+* An id stands for one call, until the table forgets it. The table has all unfinished runs, and the
+  latest `REMEMBERED_RUNS` ended ones.
+* A signal that `signal` has accepted is received by the run that it names, or is a dead letter.
+* A failure reaches somebody who waits for it, or the log.
+* A run inherits the application's context variables, and none of effactor's. So it is no part of
+  the step or the handler that has started it.
+
+A child run is a fiber of its parent's `ProgramRun`, so that interrupts, reports and the shutdown
+treat it like any other branch. Under plain `run_free`, a child has no id of its own.
+"""
+
+from __future__ import annotations
+
+from collections import OrderedDict, deque
+from contextlib import suppress
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast, final, override
+
+from effactor._internal.lazy_annotations import signature
+from effactor._internal.quoting import quoted
+from effactor._steps.scopes import current_scope
+from effactor.actors._errors import ActorStopped, MailboxFull
+from effactor.programs._again import in_rounds
+from effactor.programs._errors import RunCancelled
+from effactor.programs._exits import Died, Interrupted, Succeeded
+from effactor.programs._names import name_of
+from effactor.programs._program import Block
+from effactor.programs._runs import (
+    FAILED_BEFORE,
+    check_run_id,
+    check_signal_arguments,
+    id_taken_error,
+    other_call_error,
+    other_start_error,
+    run_ended_error,
+    used_key_error,
+)
+from effactor.programs._structure import require_program
+from effactor.topics._errors import Unencodable, unencodable_as
+from effactor_interpreters.fibers.context.variables import using_values
+from effactor_interpreters.fibers.coordination import RunSignals
+from effactor_interpreters.fibers.diagnosis.discarded_programs import check_result
+from effactor_interpreters.fibers.diagnosis.exception_notes import LOG, log_lost_error
+from effactor_interpreters.fibers.frames import innermost_waits
+from effactor_interpreters.fibers.in_place import in_place
+from effactor_interpreters.fibers.scopes import AmongHandlers
+from effactor_interpreters.fibers.synchronous import error_of
+from effactor_interpreters.runtime.lifecycle.finishing_runs import FinishingRuns
+from effactor_interpreters.runtime.persistence.encoding import encoding_of
+from effactor_interpreters.runtime.state.chosen_ids import InternalId
+from effactor_interpreters.runtime.state.dead_letters import UNREAD
+from effactor_interpreters.runtime.state.held_sends import held_sends
+from effactor_interpreters.runtime.state.parts import Part
+from effactor_interpreters.runtime.state.runs import ProgramRun, path_of_run, result_for_caller
+from effactor_interpreters.runtime.turns.run_queue import TELL_THRESHOLD
+
+if TYPE_CHECKING:
+    from asyncio import Future
+    from collections.abc import Sequence
+    from types import TracebackType
+
+    from effactor._internal.typevars import A
+    from effactor.programs._again import Again
+    from effactor.programs._exits import Exit
+    from effactor.programs._program import AnyProgram, Program
+    from effactor.programs._runs import RunChild, StartIndependent
+    from effactor_interpreters.fibers.fiber import Fiber
+    from effactor_interpreters.runtime.state.runs import Sender
+    from effactor_interpreters.runtime.state.system import System
+
+REMEMBERED_RUNS: Final = 10_000
+REMEMBERED_KEYS: Final = 10_000  # for each run
+MAX_UNREAD_SIGNALS: Final = 10_000  # for each run
+
+
+class _Content(NamedTuple):
+    """What an id stands for.
+
+    Attributes:
+        name: The name of the workflow.
+        compared: The digest of a call, or else the program itself.
+    """
+
+    name: str
+    compared: object
+
+
+@final
+class _Run:
+    """One row of the table.
+
+    Attributes:
+        fiber: None once the run has ended, so that an ended run keeps only its outcome alive.
+        names_by_key: The name of the signal that has used each key, oldest first.
+        waiters: The calls of `result` that wait.
+    """
+
+    __slots__ = ("_traceback", "content", "fiber", "id", "names_by_key", "outcome", "waiters")
+
+    def __init__(self, run_id: str, content: _Content, fiber: Fiber[Sender]) -> None:
+        self.id: Final = run_id
+        self.content: Final = content
+        self.fiber: Fiber[Sender] | None = fiber
+        self.outcome: Exit[Any, Any] | None = None
+        self.names_by_key: OrderedDict[str, str] = OrderedDict()
+        self.waiters: dict[Future[None], None] = {}
+        self._traceback: TracebackType | None = None
+
+    async def result(self, system: System) -> Any:
+        if self.outcome is None:
+            waiter: Future[None] = system.loop.create_future()
+            self.waiters[waiter] = None
+            try:
+                await waiter
+            finally:
+                del self.waiters[waiter]
+        assert self.outcome is not None
+        if isinstance(self.outcome, Interrupted):
+            raise RunCancelled(self.id)
+        try:
+            return result_for_caller(system, self.outcome)
+        except BaseException as error:
+            # Each reader raises the same exception, whose traceback would grow with each of them.
+            self._traceback = self._traceback or error.__traceback__
+            error.__traceback__ = self._traceback
+            raise
+
+
+def table_of_runs(system: System) -> RunTable:
+    """Return the system's `RunTable`, creating it on first use."""
+    return system.parts.find(RunTable) or system.parts.attach(RunTable(system))
+
+
+@final
+class RunTable(Part):
+    """The runs of one system, by their ids.
+
+    Attributes:
+        public: What users get as `system.runs`.
+    """
+
+    def __init__(self, system: System) -> None:
+        self.public: Final = RunsInMemory(system, self)
+        self.by_id: dict[str, _Run] = {}
+        self._system = system
+        self._ended: deque[str] = deque()  # oldest first
+
+    def begin(self, run_id: str, content: _Content, program: AnyProgram) -> _Run:
+        """Add a run under a new id, and schedule its first turn."""
+        system = self._system
+        context = system.context_with_current_values()
+        listed = system.carrier.capture_listed()
+
+        def create() -> ProgramRun:
+            with using_values(listed):  # the new fiber takes these over
+                return ProgramRun(system, program)
+
+        owner = context.run(create)
+        run = self.add(run_id, content, owner.fiber)
+        owner.fiber.on_end = partial(self._on_root_ended, run, owner)
+        owner.begin_in_background(run_id, context)
+        return run
+
+    def add(self, run_id: str, content: _Content, fiber: Fiber[Sender]) -> _Run:
+        """Give a new id to a fiber that has not begun."""
+        fiber.signals = RunSignals(run_id)
+        run = _Run(run_id, content, fiber)
+        self.by_id[run_id] = run
+        return run
+
+    def _on_root_ended(self, run: _Run, owner: ProgramRun, outcome: Exit[Any, Any]) -> None:
+        if run.outcome is not None:
+            return  # the simulator has killed the system, and has already reported an end
+        if isinstance(outcome, Succeeded):
+            try:
+                check_result(outcome.value, owner.program)
+            except TypeError as error:
+                outcome = Died(error)
+        is_awaited = any(not waiter.done() for waiter in run.waiters)
+        is_killed = owner.fiber.outcome is None
+        if not (is_awaited or is_killed or isinstance(outcome, Succeeded | Interrupted)):
+            log_lost_error(owner.fiber, f"the run {quoted(run.id)} has failed", error_of(outcome))
+        self.end(run, outcome)
+        if not is_killed:
+            self._system.forget_run(owner)
+
+    def end(self, run: _Run, outcome: Exit[Any, Any]) -> None:
+        """Keep the outcome, wake those who wait for it, and forget the oldest ended run."""
+        system = self._system
+        signals = None if run.fiber is None else run.fiber.signals
+        if signals is None:
+            return
+        run.fiber = None
+        run.outcome = outcome
+        for name, value in signals.take_unread():
+            reason = f"the run has ended without receiving the signal {quoted(name)}"
+            system.dead_letter(value, _full_path(system, run.id), reason, UNREAD)
+        for waiter in run.waiters:
+            if not waiter.done():
+                waiter.set_result(None)
+        self._ended.append(run.id)
+        if len(self._ended) > REMEMBERED_RUNS:
+            del self.by_id[self._ended.popleft()]
+
+    @override
+    def on_closed(self) -> None:
+        for run in list(self.by_id.values()):
+            self.end(run, Interrupted())  # a child of a run that the shutdown has abandoned
+
+
+@final
+class RunsInMemory:
+    """`system.runs`. The protocol `Runs` describes its methods."""
+
+    def __init__(self, system: System, table: RunTable) -> None:
+        self._system = system
+        self._table = table
+
+    async def start(self, program: Program[Any, Any], *, id: str) -> None:  # noqa: A002
+        run = self._start("start", program, id)
+        if run.outcome is not None and not isinstance(run.outcome, Succeeded | Interrupted):
+            LOG.warning(FAILED_BEFORE, quoted(id))
+        await self._yield_now_and_then()
+
+    async def run(self, program: Program[A | Again, Any], *, id: str) -> A:  # noqa: A002
+        result: A = await self._start("run", program, id).result(self._system)
+        return result
+
+    def _start(self, where: str, program: AnyProgram, run_id: str) -> _Run:
+        system = self._system
+        system.bind()
+        check_run_id(where, run_id)
+        program = require_program(where, "program", program)
+        if system.closing:
+            reason = f"{system.shutdown_phrase}; it cannot start the run {quoted(run_id)}"
+            raise ActorStopped(f"/{system.name}", None, reason)
+        if (finishing := system.parts.find(FinishingRuns)) is not None:
+            finishing.check_accepts_run()
+        content = _content_of(where, system, program, is_compared=True)
+        run = self._table.by_id.get(run_id)
+        if run is None:
+            return self._table.begin(run_id, content, in_rounds(program))
+        if run.content != content:
+            raise other_start_error(where, run_id, run.content.name, content.name)
+        return run
+
+    async def signal(
+        self,
+        id: str,  # noqa: A002
+        name: str,
+        value: object = None,
+        *,
+        key: str | None = None,
+    ) -> None:
+        check_signal_arguments(id, name, key)
+        system = self._system
+        run = self._find("signal", id)
+        if key is not None and key in run.names_by_key:
+            if run.names_by_key[key] != name:
+                raise used_key_error(id, name, key)
+            return
+        signals = None if run.fiber is None else run.fiber.signals
+        if signals is None:
+            raise run_ended_error(id)
+        if not signals.has_room(MAX_UNREAD_SIGNALS):
+            raise MailboxFull(_full_path(system, id), value, MAX_UNREAD_SIGNALS)
+        if key is not None:
+            run.names_by_key[key] = name
+            if len(run.names_by_key) > REMEMBERED_KEYS:
+                run.names_by_key.popitem(last=False)
+        system.world.observer.on_signal_sent(system, id, name)
+        signals.send(name, value)
+        await self._yield_now_and_then()
+
+    async def cancel(self, id: str) -> bool:  # noqa: A002
+        fiber = self._find("cancel", id).fiber
+        if fiber is None:
+            return False
+        fiber.interrupt()
+        return True
+
+    async def result(self, id: str) -> Any:  # noqa: A002
+        return await self._find("result", id).result(self._system)
+
+    def _find(self, where: str, run_id: str) -> _Run:
+        self._system.bind()
+        run = self._table.by_id.get(check_run_id(where, run_id))
+        if run is None:
+            raise LookupError(
+                f"the system has no run with the id {quoted(run_id)}; start it first; of the runs "
+                f"that have ended, it remembers only the latest {REMEMBERED_RUNS:,}"
+            )
+        return run
+
+    async def _yield_now_and_then(self) -> None:
+        """Let the runs work while a loop starts or signals many of them, as a tell does."""
+        system = self._system
+        system.tell_count += 1
+        if system.tell_count > TELL_THRESHOLD and system.must_wait_at_threshold(system):
+            await system.let_others_run()
+
+
+def _full_path(system: System, run_id: str) -> str:
+    return f"/{system.name}{path_of_run(run_id)}"
+
+
+def _content_of(where: str, system: System, program: AnyProgram, *, is_compared: bool) -> _Content:
+    """Return what identifies *program*. If it *is_compared*, refuse a call too large for that."""
+    name = name_of(program)
+    if not isinstance(program, Block):
+        return _Content(name, program)
+    call = cast("Block[Any, Any, Any]", program)
+    arguments: object = [call.args, call.kwargs]
+    with suppress(TypeError):  # if the arguments do not fit, the run itself reports that
+        bound = signature(cast("Any", call.function).function).bind(*call.args, **call.kwargs)
+        bound.apply_defaults()
+        arguments = dict(bound.arguments)
+    scope = current_scope.get()
+    is_of_format_6 = scope is not None and scope.work.is_of_format_6
+    try:
+        digest = encoding_of(system).values.loose_digest(
+            [name, arguments],
+            with_owners=True,
+            refuses_too_large=is_compared and not is_of_format_6,
+        )
+    except Unencodable as error:
+        subject = f"{where}: the call of {name}"
+        raise unencodable_as(subject, subject, error.reason) from None
+    return _Content(name, digest)
+
+
+# ------------------------------------------------------------ the operations of programs
+
+
+def start_independent(operation: StartIndependent[str], fiber: Fiber[Sender]) -> str:
+    """Start a background run and return its id. Start nothing if the same call has the id."""
+    system = fiber.owner.system
+    held = held_sends(system)
+    run_id = operation.id
+    if not run_id:
+        name = name_of(operation.call)
+        unique = system.world.identity() if held is None else held.new_run_id(name)
+        run_id = f"{name}/{unique}"
+    if held is not None:
+        held.start(operation.id or InternalId(run_id), operation.call)
+        return run_id
+    if system.closing:
+        # The shutdown has already interrupted all runs, so it would not interrupt the new run, and
+        # would have to wait for it.
+        reason = (
+            f"shuts down, so free_start cannot start the run {quoted(run_id)}; run that program "
+            "with `yield from`, or start it as a durable run"
+        )
+        raise ActorStopped(f"/{system.name}", None, reason)
+    table = table_of_runs(system)
+    content = _content_of("free_start", system, operation.call, is_compared=bool(operation.id))
+    if run_id not in table.by_id:
+        # Like a fork, the new run inherits the effect handlers of the program that starts it.
+        program = AmongHandlers(in_rounds(operation.call), fiber.effects, fiber.table)
+        table.begin(run_id, content, program)
+    elif table.by_id[run_id].content != content:
+        raise other_call_error(run_id)
+    return run_id
+
+
+def run_child(operation: RunChild[Any, Any], fiber: Fiber[Sender]) -> object:
+    """Perform `free_run_child`. In a run with an id, the child has signals of its own."""
+    program = in_rounds(operation.call)
+    if fiber.signals is None:
+        return in_place(fiber, program)
+    system = fiber.owner.system
+    table = table_of_runs(system)
+    child = fiber.child(program)
+    run = None
+    if operation.id is None:
+        child.signals = RunSignals(fiber.signals.run)  # nobody can send to these
+    elif operation.id in table.by_id:
+        raise id_taken_error(operation.id)
+    else:
+        content = _content_of("free_run_child", system, operation.call, is_compared=False)
+        run = table.add(operation.id, content, child)
+    wait = _ChildWait(fiber, child, run)
+    child.begin()
+    return fiber.wait(wait)
+
+
+@final
+class _ChildWait:
+    """A fiber's wait for its child run. *run* is None if the child has no id."""
+
+    __slots__ = ("_child", "_fiber", "_run")
+
+    def __init__(self, fiber: Fiber[Sender], child: Fiber[Sender], run: _Run | None) -> None:
+        self._fiber = fiber
+        self._child = child
+        self._run = run
+        child.on_end = self._on_child_ended
+
+    def _on_child_ended(self, outcome: Exit[Any, Any]) -> None:
+        fiber = self._fiber
+        if self._run is not None:
+            table_of_runs(fiber.owner.system).end(self._run, outcome)
+            is_by_parent = fiber.interrupted and not fiber.masked
+            if isinstance(outcome, Interrupted) and not is_by_parent:
+                outcome = Died(RunCancelled(self._run.id))
+        fiber.resume_as(outcome)
+
+    def _cancel_wait(self) -> bool:
+        return False  # the fiber must wait for the child's cleanup
+
+    def branches(self) -> Sequence[Fiber]:
+        return (self._child,)
+
+    def describe(self) -> str:
+        waits = innermost_waits(self.branches(), 1)
+        return waits[0].describe() if waits else "a child run"

@@ -1,0 +1,104 @@
+"""`Runs`: the verbs that `system.runs` and `Durable` have in common."""
+
+from __future__ import annotations
+
+from typing import Any, Protocol
+
+from effactor._internal.typevars import A
+from effactor.programs._again import Again
+from effactor.programs._program import Program
+
+
+class Runs(Protocol):
+    """Starts workflows under ids that you choose, and signals, cancels and awaits them by id.
+
+    `system.runs` keeps its runs in memory, live or in the simulator, and a `Durable` keeps them in
+    a database. Give your service a `Runs`, and it works with both::
+
+        async def cancel_ride(runs: Runs, ride_id: str, reason: str) -> None:
+            await runs.signal(ride_id, "cancel", reason)
+
+    An id is a printable string of 1 to 1,000 bytes. Each method raises `TypeError` or `ValueError`
+    for any other id. The methods of `Durable` describe what is special about durable runs.
+    """
+
+    async def start(self, program: Program[Any, Any], *, id: str) -> None:  # noqa: A002
+        """Start a run in the background, unless the same call already has this id.
+
+        Args:
+            program: In memory, any program that `ActorSystem.run_free` takes.
+            id: A name that you choose for the run, such as the id of an order.
+
+        Raises:
+            ValueError: If the id is in use for another workflow, or for other arguments. In memory,
+                a program that is no plain call of a workflow is compared with `==`.
+            ActorStopped: In memory, if the system is shutting down.
+        """
+        ...
+
+    async def run(self, program: Program[A | Again, Any], *, id: str) -> A:  # noqa: A002
+        """Call `start`, and then `result`.
+
+        Args:
+            program: The program, as for `start`.
+            id: The id of the run.
+
+        Returns:
+            What the workflow has returned.
+        """
+        ...
+
+    async def signal(
+        self,
+        id: str,  # noqa: A002
+        name: str,
+        value: object = None,
+        *,
+        key: str | None = None,
+    ) -> None:
+        """Send a signal to one run. It waits there until the run calls `free_wait_for_signal`.
+
+        Args:
+            id: The id of the run. A child run does not get the signals of its parent.
+            name: The name that the workflow passes to `free_wait_for_signal`.
+            value: What `free_wait_for_signal` returns.
+            key: An idempotency key. A second signal to this id with the same key and name succeeds
+                and does nothing, even after the run has ended. A run in memory remembers its latest
+                10,000 keys.
+
+        Raises:
+            LookupError: If there is no run with this id, or the run has ended.
+            ValueError: If a signal of another name has used *key*.
+            MailboxFull: If a run in memory has 10,000 unread signals.
+        """
+        ...
+
+    async def cancel(self, id: str) -> bool:  # noqa: A002
+        """Interrupt a run, and let it clean up. To wait for its cleanups, call `result`.
+
+        Args:
+            id: The id of the run.
+
+        Returns:
+            False if the run had already ended.
+
+        Raises:
+            LookupError: If there is no run with this id.
+        """
+        ...
+
+    async def result(self, id: str) -> Any:  # noqa: A002
+        """Wait until a run ends. If your task is cancelled while it waits, the run continues.
+
+        Args:
+            id: The id of the run.
+
+        Returns:
+            What the workflow has returned. If the run has failed, its error is raised instead; an
+            error that is not an exception is wrapped in `Failed`.
+
+        Raises:
+            RunCancelled: If the run was cancelled, or a shutdown has interrupted it in memory.
+            LookupError: If there is no run with this id.
+        """
+        ...
