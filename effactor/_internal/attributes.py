@@ -8,7 +8,7 @@ state.
 from __future__ import annotations
 
 from functools import cached_property, lru_cache
-from types import BuiltinFunctionType, MemberDescriptorType
+from types import BuiltinFunctionType, FunctionType, MemberDescriptorType
 from typing import TYPE_CHECKING, Any, Final, override
 
 from effactor._internal.declared import NO_DEFAULT
@@ -35,6 +35,8 @@ NOT_STATE: Final = frozenset(
 # We never store `AttributeError.obj`. It is the object on which the lookup failed, so it can be
 # anything, and the user has not asked us to store it.
 _OBJECT_OF_ATTRIBUTE_ERROR: Final = vars(AttributeError)["obj"]
+# The methods that these packages give to a class say nothing about its undeclared attributes.
+_LIBRARIES: Final = frozenset({"attr", "dataclasses", "pydantic", "uuid"})
 _IMMUTABLE_TYPE: Final = 1 << 8  # `Py_TPFLAGS_IMMUTABLETYPE`, which only C types have
 
 
@@ -99,6 +101,28 @@ def undeclared_attributes(
         if content is not NO_DEFAULT and not is_unset:
             attributes[name] = content
     return attributes
+
+
+def has_own_method(cls: Any, name: str) -> bool:
+    """Return whether the author of *cls*, or of one of its bases, has written the method *name*."""
+    method = members_of(cls).get(name)
+    if type(method) is not FunctionType:
+        return False
+    return method.__globals__.get("__name__", "").partition(".")[0] not in _LIBRARIES
+
+
+def attributes_in_state(state: Any, *, is_model: bool) -> dict[str, object] | None:
+    """Return the attributes in the result of `__getstate__`; None if it does not name them."""
+    if state is None:
+        return {}
+    if issubclass(class_of(state), dict):
+        variables: dict[str, object] = state.get("__dict__", state) if is_model else state
+        return variables
+    if class_of(state) is tuple and len(state) == 2:  # noqa: PLR2004 - the `__dict__`, and the slots
+        parts: list[Any] = [part for part in state if part is not None]
+        if all(class_of(part) is dict for part in parts):
+            return {name: content for part in parts for name, content in part.items()}
+    return None
 
 
 def can_be_attribute(name: str, cls: Any) -> bool:
