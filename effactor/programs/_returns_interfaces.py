@@ -1,7 +1,8 @@
 """The interfaces of the library `returns` that `Program` implements.
 
 To `returns` a program is "like a `Result`": it has a result, a failure, and a third parameter, its
-effects. So `flow`, `pipe`, the functions of `returns.pointfree` and `Fold` accept programs.
+effects. So `flow`, `pipe`, the functions of `returns.pointfree` and `Fold` accept programs,
+except for `Fold.collect_all` and the functions for other containers, such as `bind_io`.
 `effactor.testing.check_laws` checks the laws of these interfaces.
 
 Nothing else in effactor imports these interfaces, and the types of `Program`'s methods are its own,
@@ -68,6 +69,21 @@ class Argument(structure.FunctionValue):
 
     def __call__(self, function: Callable[[Any], object]) -> object:
         return function(self.value)
+
+
+def refuse_collect_all(recovery: object) -> None:
+    """Raise TypeError if `Fold.collect_all` has passed the function *recovery* to `lash`.
+
+    For each item it builds `acc.apply(item).lash(lambda _: acc)`. The accumulator of a `Result` is
+    a value, but ours is the program of all earlier items, which each failure would run again.
+    See `_concat_failable_safely` in `returns/iterables.py`.
+    """
+    if getattr(recovery, "__module__", None) == "returns.iterables":
+        raise TypeError(
+            "Fold.collect_all: after each failure it would run all earlier programs again; write "
+            "traverse(programs, Program.attempt, concurrency=1), which returns a Success or a "
+            "Failure for each program"
+        )
 
 
 def swapped(result: Result[A, E]) -> Result[E, A]:

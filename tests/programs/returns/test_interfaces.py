@@ -29,6 +29,7 @@ from effactor import (
     program,
     pure,
     run_free,
+    traverse,
 )
 from effactor.errors import AskFailed
 
@@ -269,13 +270,62 @@ def test_pipe_makes_a_function_of_steps() -> None:
         (cond(Program, is_success=False, success_value=1, error_value=2), Failure(2)),
         (Fold.loop([pure(1), pure(2)], pure(3), digits), Success(312)),
         (Fold.collect([pure(1), fail(2), fail(3)], pure(())), Failure(2)),
-        (Fold.collect_all([pure(1), fail(2), pure(3)], pure(())), Success((1, 3))),
     ],
 )
 def test_returns_combines_programs(
     value: Program[Any, Any, Any], expected: Result[Any, Any]
 ) -> None:
     assert run_free(value.attempt()) == expected
+
+
+def declined(text: str) -> Program[Any, str, Note]:
+    return note(text).bind(fail)
+
+
+_WITH_EFFECTS = {
+    "flow": (lambda: flow("a", note, bind(declined), lash(note)), Success("a"), "aaa"),
+    "pipe": (lambda: pipe(note, map_(str.upper), bind(note))("a"), Success("A"), "aA"),
+    "alt": (lambda: alt(str.upper)(declined("a")), Failure("A"), "a"),
+    "apply": (lambda: apply(note("b").map(calling))(note("a")), Success("b of a"), "ab"),
+    "bimap of a result": (lambda: bimap(len, str.upper)(note("a")), Success(1), "a"),
+    "bimap of a failure": (lambda: bimap(len, str.upper)(declined("a")), Failure("A"), "a"),
+    "bind_result": (lambda: bind_result(half)(noted(4)), Success(2), "4"),
+    "unify": (lambda: unify(declined)(note("a")), Failure("a"), "aa"),
+    "cond": (lambda: noted(0).bind(pointfree.cond(Program, "yes", "no")), Failure("no"), "0"),
+    "flatten": (lambda: flatten(note("a").map(lambda _: note("b"))), Success("b"), "ab"),
+    "swap": (lambda: declined("a").swap(), Success("a"), "a"),
+    "loop": (lambda: Fold.loop([noted(1), noted(2)], noted(3), digits), Success(312), "312"),
+    "loop with a failure": (
+        lambda: Fold.loop([noted(1), declined("2"), noted(3)], noted(0), digits),
+        Failure("2"),
+        "012",
+    ),
+    "collect": (lambda: Fold.collect(map(note, "ab"), pure(())), Success(("a", "b")), "ab"),
+    "collect with a failure": (
+        lambda: Fold.collect([note("a"), declined("b"), note("c")], pure(())),
+        Failure("b"),
+        "ab",
+    ),
+    "the advice for collect_all": (
+        lambda: traverse([note("a"), declined("b"), note("c")], Program.attempt, concurrency=1),
+        Success([Success("a"), Failure("b"), Success("c")]),
+        "abc",
+    ),
+}
+
+
+def test_each_helper_of_returns_runs_each_program_once() -> None:
+    for name, (build, expected, texts) in _WITH_EFFECTS.items():
+        notes = Notes()
+        assert notes.run(build()) == expected, name
+        assert notes.texts == list(texts), name
+
+
+def test_collect_all_is_refused_when_the_program_is_built() -> None:
+    with pytest.raises(
+        TypeError, match=r"Fold.collect_all: .* traverse\(programs, Program.attempt"
+    ):
+        Fold.collect_all([note("a"), declined("b")], pure(()))
 
 
 async def test_collect_runs_programs_from_first_to_last(system: ActorSystem) -> None:
