@@ -139,7 +139,7 @@ async def _perform(
         if lines is not None:
             arguments["lines"] = lines
         returned = runnable(**arguments)
-        if inspect.iscoroutine(returned):
+        if inspect.isawaitable(returned) and not is_program(returned):
             returned = await returned
         if inspect.isasyncgen(returned):
             async with contextlib.aclosing(returned):
@@ -280,10 +280,10 @@ def run(
         else:
             report["answer"] = jsonable(answer)
         console.text(json.dumps(report, indent=2))
-    elif outcomes.total or lines is not None:
-        console.print_styled(outcomes.table(seconds))
     elif answer is not None:
         console.print_program_result(answer if isinstance(answer, str) else repr(answer))
+    elif outcomes.total or lines is not None:
+        console.print_styled(outcomes.table(seconds))
     return SUCCESS
 
 

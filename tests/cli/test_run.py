@@ -43,6 +43,10 @@ WORK = """
         return f"/{system.name}{ref.path}"
 
 
+    def awaitable():
+        return asyncio.ensure_future(asyncio.sleep(0, result=0))
+
+
     def later(system, lines=("x",)):
         return pure(list(lines))
 
@@ -95,6 +99,7 @@ def work(shell: Shell) -> None:
         ("value", "a text\n"),  # a program; text is not quoted
         ("nothing", ""),
         ("paths", "/work/double\n"),  # an async function; the system has the module's name
+        ("awaitable", "0\n"),
         ("later", "['x']\n"),  # a parameter with a default may be left out
     ],
 )
@@ -103,6 +108,13 @@ def test_the_answer_is_printed(shell: Shell, name: str, said: str) -> None:
     assert result.status == 0
     assert result.out == said
     assert result.err == ""
+
+
+def test_the_answer_is_also_printed_with_an_input(shell: Shell) -> None:
+    shell.write("in.txt", "a\nb\n")
+    arguments = ["run", "work:later", "--input", "in.txt"]
+    assert shell.effactor(*arguments).out == "['a', 'b']\n"
+    assert json.loads(shell.effactor(*arguments, "--json").out)["answer"] == ["a", "b"]
 
 
 def test_outcomes_are_counted_and_noted(shell: Shell) -> None:
