@@ -31,6 +31,9 @@ def get_logger(name: str) -> logging.Logger:
 
 
 def _replace_exception(record: logging.LogRecord) -> bool:
+    if isinstance(record.exc_info, BaseException):
+        # `logging` has not unpacked this exception, because it is false, as with `len(error) == 0`.
+        record.exc_info = (type(record.exc_info), record.exc_info, record.exc_info.__traceback__)
     if record.exc_info and record.exc_info[1] is not None:
         _, error, traceback = record.exc_info
         shown = without_secrets(error)
@@ -49,11 +52,15 @@ def without_secrets(error: BaseException) -> BaseException:
     return error
 
 
+def cause_or_context(error: BaseException) -> BaseException | None:
+    """Return the exception that has led to *error*. An `or` would skip a cause that is false."""
+    return error.__context__ if error.__cause__ is None else error.__cause__
+
+
 def _parts(error: BaseException) -> list[BaseException]:
     """List the cause or context of *error*, and its members if it is an exception group."""
     members = error.exceptions if isinstance(error, BaseExceptionGroup) else ()  # pyright: ignore[reportUnknownMemberType, reportUnknownVariableType]
-    context = None if error.__suppress_context__ else error.__context__
-    earlier = error.__cause__ or context
+    earlier = error.__cause__ if error.__suppress_context__ else cause_or_context(error)
     return [*members] if earlier is None else [earlier, *members]
 
 
@@ -73,7 +80,7 @@ def _shows_secret(error: BaseException) -> bool:
     if any(field.is_hidden for field in declared_fields(class_of(error)) or ()):
         return True
     try:
-        if any(_cleaned(note) != note for note in _notes_of(error)):
+        if any(_cleaned(note) != note for note in notes_of(error)):
             return True
         return prints_hidden_argument(error) or without_credentials(text_of(error)) != str(error)
     except Exception:
@@ -89,7 +96,7 @@ def _substitute(error: BaseException, depth: int) -> BaseException:
     else:
         message = error_message(error) or cls.__name__
     substitute = namesake(message)
-    for note in _notes_of(error):
+    for note in notes_of(error):
         substitute.add_note(_cleaned(note))
     parts = _parts(error)
     if depth > 0 and parts:
@@ -97,7 +104,8 @@ def _substitute(error: BaseException, depth: int) -> BaseException:
     return substitute.with_traceback(error.__traceback__)
 
 
-def _notes_of(error: BaseException) -> list[str]:
+def notes_of(error: BaseException) -> list[str]:
+    """Return the notes of *error*, without calling a `__getattr__` of its class."""
     notes: object = vars(error).get("__notes__")
     if not isinstance(notes, list):
         return []

@@ -49,7 +49,7 @@ def durable(program: Program[Any, Any], answers: object = None) -> Any:
             return await life(program)
         except RunStuck as stuck:
             # Not `fail`, which replays the program: some tests give it objects that work once.
-            raise stuck.__cause__ or stuck from None
+            raise stuck if stuck.__cause__ is None else stuck.__cause__ from None
 
     return simulation(scenario)
 

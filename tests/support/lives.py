@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import inspect
-from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
 from functools import wraps
 from typing import TYPE_CHECKING, Any, ParamSpec, cast
@@ -13,6 +12,7 @@ from uuid import uuid4
 from waiting import until
 
 from effactor import Actor, ActorSystem, Do, Message, Program, handler, program
+from effactor._internal.context_managers import asynccontextmanager
 from effactor.durable import Durable
 from effactor.errors import RunStuck
 from effactor.interpreters import simulate

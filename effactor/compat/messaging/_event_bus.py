@@ -58,7 +58,9 @@ class EventBus:
         for handler, response in zip(handlers, responses, strict=True):
             if response.error_code is not None:
                 name = f"{quoted(handler)}, a subscriber of {event_type!r}"
-                error = response.cause or AgentError(response.error_code, response.error_message)
+                error = response.cause
+                if error is None:
+                    error = AgentError(response.error_code, response.error_message)
                 # Report the error from a new task. The simulator finds unhandled errors by
                 # inspecting tasks, so it would otherwise miss this error.
                 await asyncio.create_task(_report(name, error), name=name)

@@ -241,7 +241,8 @@ class Attempts:
         """Tell the simulator, if there is one, of an error that no sender receives."""
         if self._observer is not None:
             cause = error.__cause__ if isinstance(error, EntryFailed) else None
-            self._observer.on_error(self._name, cause or error, is_dead_letter=is_dead_letter)
+            reported = error if cause is None else cause
+            self._observer.on_error(self._name, reported, is_dead_letter=is_dead_letter)
 
     def _on_event_failure(self, consumer: EventConsumer, event: Position, error: Exception) -> None:
         partition = MemberPartition(event.member, event.batch.partition)

@@ -266,7 +266,7 @@ class World:
             # The other half of the budget is for finding the cause.
             with trials.budget.share(0.5), _guarded_example():
                 run = trials.shrink_failure(run, run.seed).run
-            error = run.error or error
+            error = error if run.error is None else run.error
         self._ran.append(run.token)
         if final:
             with _outside_the_deadline(), _guarded_example():

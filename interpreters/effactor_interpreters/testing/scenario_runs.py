@@ -21,6 +21,7 @@ from effactor._internal.arguments import to_seconds
 from effactor._internal.context_managers import contextmanager
 from effactor._internal.lazy_annotations import signature
 from effactor._internal.quoting import text_for_report
+from effactor._internal.shown_errors import cause_or_context, notes_of
 from effactor_interpreters.fibers.diagnosis.user_code import is_stdlib_or_effactor
 from effactor_interpreters.simulation.choices.conditions import DEFAULT_CONDITIONS, Conditions
 from effactor_interpreters.simulation.choices.servers import real_servers
@@ -125,7 +126,7 @@ class ItemSearch:
             self._finding.failed.append(
                 SavedToken(failure.token, name_of(item), _error_summary(failure.error))
             )
-        self._raise(failure, replayed_error or failure.error)
+        self._raise(failure, failure.error if replayed_error is None else replayed_error)
 
     def replay_token(self, token: str) -> None:
         """Run the test under the schedule that *token* encodes, and raise any exception from it."""
@@ -257,7 +258,7 @@ class ItemSearch:
             # `_request` raises these errors for invalid arguments, which we report as a mistake in
             # the test's mark. But the arguments were fine if a run has already finished. And an
             # error with a note comes from the user's `reset` function. Re-raise in both cases.
-            if self._limit.runs or getattr(error, "__notes__", None):
+            if self._limit.runs or notes_of(error):
                 raise
             raise pytest.fail.Exception(f"pytest.mark.explore: {error}", pytrace=False) from None
         finally:
@@ -427,7 +428,7 @@ def _chain(error: BaseException) -> Iterator[BaseException]:
     while link is not None and not any(link is each for each in seen):
         seen.append(link)
         yield link
-        link = link.__cause__ or link.__context__
+        link = cause_or_context(link)
 
 
 def _error_summary(error: BaseException) -> str:

@@ -10,7 +10,7 @@ from __future__ import annotations
 from traceback import extract_tb
 from typing import TYPE_CHECKING, Final, override
 
-from effactor._internal.shown_errors import get_logger
+from effactor._internal.shown_errors import get_logger, notes_of
 from effactor.programs._errors import Failed
 from effactor_interpreters.fibers.diagnosis.user_code import EFFACTOR_FOLDERS
 
@@ -52,7 +52,7 @@ reported.
 def note(defect: BaseException, text: str) -> None:
     """Add a note to an exception, unless it already has that note or is frozen."""
     _forget_reported(defect)
-    if text in getattr(defect, "__notes__", ()):
+    if text in notes_of(defect):
         return
     try:
         defect.add_note(text)
@@ -67,14 +67,14 @@ def note_activity(defect: BaseException, actor: str, doing: str, *, kind: str) -
     that is raised often would collect notes without end.
     """
     text = f"in {actor}: {doing}"
-    notes: list[str] = getattr(defect, "__notes__", [])
+    notes: list[str] = vars(defect).get("__notes__", [])
     activities: dict[str, tuple[str, str]] = vars(defect).get(_ACTIVITIES, {})
     if text not in notes:
         others = [earlier for earlier in notes if activities.get(earlier) != (actor, kind)]
         # Modify the exception's `__notes__` in place, leaving room for the new note.
         notes[:] = others[-(_MAX_NOTES - 1) :]
     note(defect, text)
-    if hasattr(defect, "__notes__"):  # false for a frozen exception, which refuses notes
+    if "__notes__" in vars(defect):  # false for a frozen exception, which refuses notes
         kept = {earlier: activities[earlier] for earlier in notes if earlier in activities}
         vars(defect)[_ACTIVITIES] = {**kept, text: (actor, kind)}
 

@@ -10,6 +10,7 @@ from traceback import extract_tb
 from typing import Final
 
 from effactor._internal.module_names import module_of
+from effactor._internal.shown_errors import notes_of
 from effactor.programs._errors import has_failed_cleanup
 from effactor_interpreters.fibers.diagnosis.exception_notes import note
 from effactor_interpreters.fibers.diagnosis.user_code import EFFACTOR_FOLDERS
@@ -50,8 +51,7 @@ def why_not_retried(defect: BaseException) -> str:
     """Return the note that explains why `retry(on=...)` skipped *defect*, or an empty string."""
     # We must read the notes' text. If the `retry` ran inside a step, *defect* was decoded from the
     # journal, which has the reason in no other form.
-    notes: list[object] = getattr(defect, "__notes__", [])
-    return next((text for text in map(str, notes) if text.startswith(_NOT_RETRIED)), "")
+    return next((text for text in notes_of(defect) if text.startswith(_NOT_RETRIED)), "")
 
 
 def _qualified(cls: type[BaseException]) -> str:

@@ -17,6 +17,8 @@ from functools import partial
 from typing import TYPE_CHECKING, Final, Generic, TypeVar, cast
 
 from effactor._internal.quoting import text_of
+from effactor._internal.shown_errors import notes_of
+from effactor_interpreters.fibers.diagnosis.exception_notes import note
 from effactor_interpreters.runtime.state.thread_turn import (
     OPEN_IN_ON_STARTED,
     SQLITE_IN_WRONG_THREAD,
@@ -49,7 +51,7 @@ _OWN_THREAD: Final = (
 
 
 def _may_be_about_test_thread(error: Exception) -> bool:
-    is_of_actor = OPEN_IN_ON_STARTED in getattr(error, "__notes__", ())
+    is_of_actor = OPEN_IN_ON_STARTED in notes_of(error)
     return not is_of_actor and _WRONG_THREAD.search(text_of(error)) is not None
 
 
@@ -84,7 +86,7 @@ class PlainTestThread:
         if self._pool.calls:
             self._pump(lambda: not self._pool.calls)
         if isinstance(outcome.error, Exception) and _may_be_about_test_thread(outcome.error):
-            outcome.error.add_note(_OWN_THREAD)
+            note(outcome.error, _OWN_THREAD)
         if outcome.error is not None:
             raise outcome.error
         return cast("T", outcome.value)  # no error was raised, so `value` is set

@@ -29,6 +29,7 @@ from types import BuiltinFunctionType, FrameType, FunctionType, MethodType, Modu
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from effactor._internal.context_managers import contextmanager
+from effactor._internal.shown_errors import notes_of
 from effactor_interpreters.fibers.diagnosis.exception_notes import note
 from effactor_interpreters.fibers.diagnosis.source_lines import line_of
 from effactor_interpreters.fibers.diagnosis.user_code import is_stdlib_or_effactor, is_user_file
@@ -72,7 +73,7 @@ class RealMoment(NamedTuple):
 
 
 def has_note_of_real_clock(error: BaseException) -> bool:
-    return any(str(text).startswith(_NOTE_BEGINS) for text in getattr(error, "__notes__", ()))
+    return any(text.startswith(_NOTE_BEGINS) for text in notes_of(error))
 
 
 def note_real_times(error: BaseException, actors: Iterable[object], began: RealMoment) -> None:

@@ -17,7 +17,6 @@ from __future__ import annotations
 
 import asyncio
 import math
-from contextlib import suppress
 from contextvars import copy_context
 from functools import partial
 from random import Random
@@ -33,6 +32,7 @@ from effactor_interpreters.durable.interpreter import observe
 from effactor_interpreters.durable.machine.held_exceptions import RunRaised
 from effactor_interpreters.durable.performing.run_steps import ReservedSignal
 from effactor_interpreters.durable.sql.engine import SqlEngine
+from effactor_interpreters.fibers.diagnosis.exception_notes import note
 from effactor_interpreters.runtime.persistence.stores import stores_of
 from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
 from effactor_interpreters.runtime.system.current_system import enter_system
@@ -201,9 +201,8 @@ class Execution:
         if world.connections.server_error is not None:
             raise world.connections.server_error.with_traceback(None)
         if self.error is not None:
-            with suppress(AttributeError):  # `add_note` fails if the error is a frozen dataclass
-                for remark in server_setup.remarks(world):
-                    self.error.add_note(remark)
+            for remark in server_setup.remarks(world):
+                note(self.error, remark)
         return run
 
     def _scenario(self, sim: Simulation) -> NoReturn:
@@ -407,7 +406,7 @@ class Execution:
             outcome = exits_of_rounds[ended]
             if subject.check is None and isinstance(outcome, Died):
                 if ended.run != RUN:
-                    outcome.defect.add_note(f"It has ended {ended.describe()}.")
+                    note(outcome.defect, f"It has ended {ended.describe()}.")
                 raise outcome.defect
         await subject.verify(exits[RUN] if subject.client is None else exits, system)
 

@@ -48,6 +48,7 @@ from typing import TYPE_CHECKING, Any, Final, Self
 
 from effactor._internal.context_managers import contextmanager
 from effactor._internal.private_names import PYTHON, PrivateNames, Used
+from effactor._internal.shown_errors import notes_of
 from effactor_interpreters.simulation.events.events import SCENARIO
 from effactor_interpreters.simulation.internals.asyncio_internals import run_handle
 from effactor_interpreters.simulation.internals.current import Current
@@ -100,7 +101,8 @@ _OWN_ADDRESS_IN_USE: Final = (
 def own_address_note(error: BaseException) -> str:
     """Return the note of a failed `bind`, if a library has raised *error* in its place."""
     # Both asyncio and `socket.create_server` do that, in order to name the address.
-    has_note = _OWN_ADDRESS_IN_USE in getattr(error.__context__, "__notes__", ())
+    context = error.__context__
+    has_note = context is not None and _OWN_ADDRESS_IN_USE in notes_of(context)
     return _OWN_ADDRESS_IN_USE if has_note else ""
 
 
