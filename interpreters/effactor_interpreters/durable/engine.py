@@ -482,15 +482,6 @@ def report_repetition(run: str, step_text: str, key: str) -> None:
     LOG.info(text, quoted(run), step_text, key)
 
 
-def run_ended_error(run: str) -> LookupError:
-    """Return the error for sending a signal (without `start=`) to a run that has ended."""
-    return LookupError(f"signal: {receives_no_signal_text(run)}")
-
-
-def receives_no_signal_text(run: str) -> str:
-    return f"the run {quoted(run)} has ended, and receives no signal"
-
-
 def report_unread(run: str, signals: Sequence[str]) -> None:
     """Warn that a run has ended with unread signals. *signals* holds their names."""
     texts = [f"signal {quoted(name)}" for name in signals if not is_reserved(name)]

@@ -25,10 +25,9 @@ from typing import TYPE_CHECKING, Final, Literal, NamedTuple, TypeAlias, assert_
 
 from effactor._internal.quoting import quoted
 from effactor.programs._errors import RunStuck
-from effactor.programs._runs import check_run_id
+from effactor.programs._runs import check_run_id, receives_no_signal_text
 from effactor.programs._signals import is_reserved, why_name_is_refused
 from effactor.topics._errors import Unencodable
-from effactor_interpreters.durable.engine import receives_no_signal_text
 from effactor_interpreters.durable.pages.one_run import (
     RunRow,
     RunView,

@@ -17,6 +17,7 @@ from effactor._internal.module_names import importable_module
 from effactor._internal.quoting import class_of, hiding_text, outlined, quoted
 from effactor.actors._run_inbox import INBOX_REFUSAL
 from effactor.programs._program import Block, Handle
+from effactor.programs._runs import other_start_error
 from effactor.programs._structure import function_behind, function_name, is_program, require_program
 from effactor.topics._errors import Undecodable, Unencodable, unencodable_as
 from effactor_interpreters.durable.records import formats
@@ -379,12 +380,7 @@ def outline_of_call(text: str) -> str:
 
 def other_call_error(where: str, run: str, earlier: str, later: str, hint: str = "") -> ValueError:
     """Return the error for an id that the call *earlier* has taken. Both calls are descriptions."""
-    owner = outline_of_call(earlier)
-    other = outline_of_call(later)
-    difference = " with other arguments" if owner == other else f", not to {other}"
-    return ValueError(
-        f"{where}: the id {quoted(run)} belongs to {owner}{difference}; use another id{hint}"
-    )
+    return other_start_error(where, run, outline_of_call(earlier), outline_of_call(later), hint)
 
 
 def _text_of(name: str, args: tuple[Any, ...], kwargs: dict[str, Any]) -> str:

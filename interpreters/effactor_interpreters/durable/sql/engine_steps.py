@@ -24,7 +24,7 @@ from itertools import islice
 from typing import TYPE_CHECKING, Final, NamedTuple, final
 
 from effactor.programs._exits import Interrupted
-from effactor.programs._runs import other_call_error
+from effactor.programs._runs import id_taken_error, other_call_error
 from effactor_interpreters.durable.machine.own_permits import QueuedTicket, own_waits
 from effactor_interpreters.durable.machine.state_machine import TERMINATED, Ending
 from effactor_interpreters.durable.performing import permits
@@ -35,7 +35,6 @@ from effactor_interpreters.durable.performing.run_steps import (
     StartRun,
     compares_call,
     died,
-    id_taken_error,
     permit_body,
     permit_signal,
     run_to_start,

@@ -22,9 +22,9 @@ from __future__ import annotations
 import json
 from typing import TYPE_CHECKING, Final
 
+from effactor.programs._runs import used_key_error
 from effactor_interpreters.durable.engine import StartedRun
 from effactor_interpreters.durable.records.programs import ProgramCall
-from effactor_interpreters.durable.records.signal_errors import used_key_error
 from effactor_interpreters.durable.sql import rounds, waiting_calls
 from effactor_interpreters.durable.sql.inbox import UnknownRun
 from effactor_interpreters.storage.transactions import as_key, as_text, execute

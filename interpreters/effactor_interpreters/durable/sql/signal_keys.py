@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from effactor_interpreters.durable.records.signal_errors import used_key_error
+from effactor.programs._runs import used_key_error
 from effactor_interpreters.durable.records.signal_marks import key_in, signals_set_aside
 from effactor_interpreters.storage.transactions import as_key, execute
 

@@ -21,7 +21,8 @@ from temporalio import exceptions
 
 from effactor._internal.quoting import quoted
 from effactor.programs._exits import Died, Interrupted
-from effactor_interpreters.durable.performing.run_steps import died, id_taken_error, succeeded
+from effactor.programs._runs import id_taken_error
+from effactor_interpreters.durable.performing.run_steps import died, succeeded
 from effactor_interpreters.durable.records.formats import FIRST_FORMAT
 from effactor_interpreters.storage.values import Values
 

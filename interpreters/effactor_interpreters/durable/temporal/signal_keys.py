@@ -18,8 +18,8 @@ import asyncio
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final, final
 
+from effactor.programs._runs import used_key_error
 from effactor_interpreters.durable.records.formats import RunTooNew
-from effactor_interpreters.durable.records.signal_errors import used_key_error
 from effactor_interpreters.durable.temporal.history import SeenKeys, WorkflowReader
 from effactor_interpreters.durable.temporal.workflow_state import (
     SET_ASIDE,

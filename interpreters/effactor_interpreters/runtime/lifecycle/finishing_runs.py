@@ -29,6 +29,7 @@ from collections import Counter
 from contextvars import Context
 from typing import TYPE_CHECKING, Final, NamedTuple, final
 
+from effactor._internal.quoting import quoted
 from effactor._steps.running_calls import current_call
 from effactor._steps.scopes import current_scope
 from effactor.actors._errors import ActorStopped
@@ -209,13 +210,18 @@ def log_unfinished_runs(system: System) -> None:
     A program that only waits, such as the reader of a stream, is no reason for a warning.
     """
     names = {logging.WARNING: Counter[str](), logging.INFO: Counter[str]()}
+    ids: dict[int, list[str]] = {level: [] for level in names}
     for run in system.runs:
         if run.fiber.outcome is None and not run.fiber.interrupted and not _is_durable_step(run):
             idle = _why_idle(run.fiber, system.loop.time(), (), ())
             only_waits = idle is not None and not idle.sleepers
-            names[logging.INFO if only_waits else logging.WARNING][name_of(run.program)] += 1
+            level = logging.INFO if only_waits else logging.WARNING
+            names[level][name_of(run.program)] += 1
+            if run.id is not None:
+                ids[level].append(run.id)
     for level, counts in names.items():
         if counts:
-            text = "the shutdown of /%s interrupts these programs: %s"
+            text = "the shutdown of /%s interrupts these programs: %s%s"
             listed = [name if runs == 1 else f"{name} ({runs})" for name, runs in counts.items()]
-            system.log.log(level, text, system.name, ", ".join(listed))
+            with_ids = f"; the ids of their runs are {quoted(ids[level])}" if ids[level] else ""
+            system.log.log(level, text, system.name, ", ".join(listed), with_ids)
