@@ -213,6 +213,8 @@ def traverse(
 def never() -> Program[Never]:
     """Wait forever, or until the program is interrupted.
 
+    In the `answers` of `dry_run`, it says that a step never answers.
+
     Returns:
         A program that never returns and never fails. `race(p, never())` is `p`.
     """

@@ -9,6 +9,7 @@ from typing import Any, override
 import effactor.traces._formats as formats
 from effactor._internal.output_encoding import encodable, encodable_html, encodable_mermaid
 from effactor.programs._exits import Exit, Succeeded
+from effactor.traces._errors import with_error_attributes
 from effactor.traces._record import TraceRecord, with_replicas_in_paths
 from effactor.traces._sequence import trace_html
 from effactor.traces._shape import Shape
@@ -33,6 +34,7 @@ class Trace:
     # The sections of a dry run, if it has any. It is no argument, so that `dataclasses.replace`
     # does not pass it on to a trace with other records.
     _shape: Shape = field(default=(), init=False, repr=False, compare=False)
+    _is_dry_run: bool = field(default=False, init=False, repr=False, compare=False)
 
     def __bool__(self) -> bool:
         """Return whether the program has succeeded; without an outcome, whether it has records."""
@@ -48,13 +50,15 @@ class Trace:
         """Iterate over the records in order."""
         return iter(self.records)
 
-    def _with_shape(self, shape: Shape) -> Trace:
+    def _of_dry_run(self, shape: Shape) -> Trace:
         trace = Trace(self.records, self.outcome)
         object.__setattr__(trace, "_shape", shape)
+        object.__setattr__(trace, "_is_dry_run", True)
         return trace
 
     def _shown_records(self) -> list[TraceRecord]:
-        return [with_replicas_in_paths(record) for record in self.records]
+        shown = with_error_attributes if self._is_dry_run else with_replicas_in_paths
+        return [shown(record) for record in self.records]
 
     def _to_text(self) -> str:
         """Write the trace as a tree.

@@ -349,9 +349,15 @@ class Untyped(Effect):  # type: ignore[type-arg]  # pyright: ignore[reportMissin
     """Does not say what it answers."""
 
 
-@pytest.mark.parametrize("program", [free_call(lost), perform(Untyped())])  # pyright: ignore[reportUnknownArgumentType]
-def test_what_cannot_be_known_needs_a_stub(program: Program[Any, Any, Any]) -> None:
-    with pytest.raises(MissingAnswer, match="does not declare the type of its result"):
+@pytest.mark.parametrize(
+    ("program", "reason"),
+    [
+        (free_call(lost), "result type Elsewhere of lost is not known at run time"),  # pyright: ignore[reportUnknownArgumentType]
+        (perform(Untyped()), "does not declare the type of its result"),
+    ],
+)
+def test_what_cannot_be_known_needs_a_stub(program: Program[Any, Any, Any], reason: str) -> None:
+    with pytest.raises(MissingAnswer, match=reason):
         dry_run(program)
 
 

@@ -4,6 +4,7 @@
 * `operations`: what each operation records and returns
 * `answers`: finds the stub of an operation in `answers=`; refuses keys that can never match
 * `zero_values`: what an operation returns without a stub, by its type
+* `unanswered`: the wait of a step whose answer is `never()`
 * `stopped_actors`: which actors the program has stopped; all other actors are assumed to exist
 * `shape_fiber`: notes which timeouts, retries, cleanups and branches enclose each record
 * `sections`: collects those sections, and decides which of them are drawn

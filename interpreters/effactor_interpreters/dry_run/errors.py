@@ -8,7 +8,7 @@ from effactor._internal.errors import EffactorError
 
 
 class MissingAnswer(EffactorError):
-    """The dry run needs a result for an operation, but `answers=` has none.
+    """The dry run needs a result for an operation, but `answers=` has none, or has `never()`.
 
     Attributes:
         operation: The operation, as text.

@@ -8,7 +8,8 @@ from __future__ import annotations
 
 import sys
 from collections import Counter, deque
-from collections.abc import Mapping
+from collections.abc import Generator, Mapping
+from contextlib import contextmanager
 from copy import copy
 from typing import Any, Final, Never, override
 
@@ -29,6 +30,7 @@ from effactor_interpreters.dry_run.errors import MissingAnswer
 from effactor_interpreters.dry_run.operations import Operations
 from effactor_interpreters.dry_run.sections import Sections
 from effactor_interpreters.dry_run.shape_fiber import ShapeFiber
+from effactor_interpreters.dry_run.unanswered import UnansweredStep
 from effactor_interpreters.fibers.diagnosis.discarded_programs import DiscardWatcher, check_result
 from effactor_interpreters.fibers.diagnosis.exception_notes import note
 from effactor_interpreters.fibers.diagnosis.fiber_watcher import FiberWatcher
@@ -52,10 +54,10 @@ def dry_run(
     the declared type, such as `0`, `""`, an empty list, or None for an optional type. The type is
     the reply type of the message, or for `free_call` the return annotation. With `@safe` and
     similar decorators, the zero value is wrapped in the decorator's container, as in `Success(0)`.
-    Only `free_sleep` advances the time, which starts at 2000-01-01. Random numbers are 0.5, and
-    UUIDs count from 1. A signal that has neither an answer nor a type never comes, so a timeout
-    around it fires. The same holds for an answer that does not fit the type. Answers have no
-    time of arrival, so in a `race` of signals, the first branch that has an answer wins.
+    Only sleeps and timeouts advance the time, which starts at 2000-01-01. Random numbers are 0.5,
+    and UUIDs count from 1. A signal without an answer never comes, so a timeout around it expires.
+    The same holds for an answer that does not fit the signal's type. Answers have no time of
+    arrival, so in a `race` of signals, the first branch that has an answer wins.
 
     Every actor exists until the program stops it or its parent, in any mode. From then on its
     *answers* are not used: an ask fails with `ActorStopped`, a lookup fails with `ActorNotFound`,
@@ -63,13 +65,14 @@ def dry_run(
     actor. A virtual actor starts again with its next message.
 
     The keys of *answers* are tried in this order: an operation, such as `free_ask(ref,
-    Look("tea"))`; a message, an effect, a function of `free_call`, or the name of a signal; the
-    class of a message or effect, or a base class; the class of an operation. For a task of an
-    ephemeral agent, the class of the agent comes first. A method of a class, such as
-    `Payments.charge`, stands for that method of every instance, also of subclasses; a key for one
-    instance comes first. A key that can match no operation is refused, such as a function with
-    `@program`, or the ref of an actor. An answer that is not used is a `RuntimeWarning`, unless it
-    is a mock. Under pytest, the summary names it if no test of the whole suite has used it.
+    Look("tea"))`; a message, an effect, a function of `free_call`, the name of a signal, or the
+    declared type of an inbox; the class of a message or effect, or a base class; the class of an
+    operation. For a task of an ephemeral agent, the class of the agent comes first. A method of a
+    class, such as `Payments.charge`, stands for that method of every instance, also of subclasses;
+    a key for one instance comes first. A key that can match no operation is refused, such as a
+    function with `@program`, or the ref of an actor. An answer that is not used is a
+    `RuntimeWarning`, unless it is a mock. Under pytest, the summary names it if no test of the
+    whole suite has used it.
 
     The values of *answers* can be:
 
@@ -83,6 +86,8 @@ def dry_run(
     - `fail(error)`: like an exception, for errors that are not exceptions. Lookups and effects fail
       with it.
     - `pure(value)`: *value* is the result, even if it is a function or an exception.
+    - `never()`: the step never answers. A timeout around it expires with `Timeout`, and the
+      `timeout=` of an ask with `AskTimeout`.
     - For effects, any other program that computes the result, as in `handle`.
 
     Args:
@@ -97,8 +102,8 @@ def dry_run(
         cleanups, including the cleanups that did not run.
 
     Raises:
-        MissingAnswer: If an operation needs a result and has none. The error names the key to add
-            to *answers*. Programs cannot catch it.
+        MissingAnswer: If an operation needs a result and has none, or if nothing ends the wait
+            for a signal or for `never()`. The error names the step. Programs cannot catch it.
         Livelock: If the program needs more than *limit* operations, or loops without operations.
         TypeError: If a key of *answers* can match no operation, if the result is a program, or if
             a statement builds a program and lacks its `yield from`.
@@ -133,7 +138,7 @@ def dry_run(
         warnings.add(operations.warnings)
         report_or_warn(warnings, warnings.refuted)
         recorder.record("end", recorder.path, recorder.path, outcome)
-        return Trace(tuple(recorder.records), outcome)._with_shape(sections.shape())
+        return Trace(tuple(recorder.records), outcome)._of_dry_run(sections.shape())
     finally:
         call_lister.reset(listing)
         on_build.reset(watching)
@@ -163,6 +168,7 @@ class Recorder(VirtualOwner):
         path: The program's own path.
         records: The trace so far.
         fiber: The running fiber. Each record notes which `named` programs enclose that fiber.
+        unanswered: The fibers that have come to a step whose answer is `never()`.
     """
 
     description = "dry_run(program)"
@@ -172,6 +178,7 @@ class Recorder(VirtualOwner):
         self.path = path
         self.records: list[TraceRecord] = []
         self.fiber: Fiber | None = None
+        self.unanswered: list[Fiber] = []
         self._limit = limit
         self._operations = 0
         self._idle_nodes = 0
@@ -206,6 +213,16 @@ class Recorder(VirtualOwner):
         if isinstance(self.fiber, ShapeFiber):
             self.fiber.section.add_record(step)
 
+    @contextmanager
+    def recording_for(self, fiber: Fiber) -> Generator[None]:
+        """Inside the block, add records to the sections of *fiber*, which is not running."""
+        running = self.fiber
+        self.fiber = fiber
+        try:
+            yield
+        finally:
+            self.fiber = running
+
     def abandon(self, error: Exception, *advice: str) -> Never:
         """End the dry run with an error, which the program cannot catch."""
         for text in advice:
@@ -231,9 +248,18 @@ class Recorder(VirtualOwner):
 
     @override
     def on_deadlock(self, deadlock: Deadlock) -> Never:
-        for name in self.coordination.awaited_signals():
-            self.abandon(MissingAnswer(f"signal {name!r}", f"write answers={{{name!r}: ...}}"))
-        self.abandon(deadlock)
+        advice = "its answer is never(), and no timeout ends the wait; add one, or give an answer"
+        waits = [fiber.pending for fiber in dict.fromkeys(self.unanswered)]
+        errors = [
+            MissingAnswer(wait.step, advice) for wait in waits if isinstance(wait, UnansweredStep)
+        ]
+        errors += [
+            MissingAnswer(f"signal {name!r}", f"write answers={{{name!r}: ...}}")
+            for name in self.coordination.awaited_signals()
+        ]
+        if not errors:
+            self.abandon(deadlock)
+        self.abandon(errors[0], *map(str, errors[1:_RECORDS_IN_AN_ERROR]))
 
     @override
     def out_of_fuel(self, fiber: Fiber) -> bool:

@@ -12,12 +12,14 @@ the program has not taken.
 
 from __future__ import annotations
 
+import math
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from effactor._internal.module_names import is_effactor_module, public_module
 from effactor._internal.quoting import class_of, one_line, showing_text
-from effactor.actors._streamed_replies import CloseReplies
+from effactor.actors._ask_tell_stop import Ask, AskEphemeral
+from effactor.actors._streamed_replies import AskStream, CloseReplies
 from effactor.coordination._limit import WithinLimit
 from effactor.coordination._semaphore import WithPermits
 from effactor.programs._effects import Perform
@@ -226,6 +228,8 @@ def _leaf(node: Any) -> str:
         return f"fail({format_value(node.error)})"
     if cls is Perform:
         return f"perform {format_value(node.effect)}"
+    if cls in {Ask, AskEphemeral, AskStream} and node.time_limit not in {None, math.inf}:
+        return f"{node.describe()} [timeout {seconds(node.time_limit)}]"
     if issubclass(cls, Operation):
         return "" if _is_of_a_stream(node) else str(node.describe())
     is_flow = issubclass(cls, FunctionValue) and hasattr(cls, "_describe")

@@ -9,6 +9,7 @@ number, so one more node could change the order of the records.
 
 from __future__ import annotations
 
+import math
 from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING, Any, ClassVar, Final, TypeAlias, final, override
@@ -36,6 +37,7 @@ from effactor.programs._program import (
 )
 from effactor.programs._resources import AcquireRelease, Bracket, Finalize
 from effactor.programs._retries import RetryAttempt
+from effactor.traces._record import seconds
 from effactor_interpreters.dry_run.outline import handler_of, label_of
 from effactor_interpreters.dry_run.sections import MAX_KEPT
 from effactor_interpreters.fibers.attempts import FINALIZER
@@ -63,6 +65,7 @@ _Entered: TypeAlias = "tuple[Any, Frame]"
 _Table: TypeAlias = "dict[type[Any], Callable[[Any, Any], Any]]"
 
 _SECOND_ATTEMPT: Final = 2
+_EXPIRED: Final = " (expired)"
 
 
 @final
@@ -150,6 +153,19 @@ class ShapeFiber(Fiber[Any]):
 
         return SPAN, _OnExit(leave), frames
 
+    def begin_ask(self, time_limit: float | None) -> OpenSection | None:
+        """If an ask has a timeout, start its section and return that. `end_ask` ends it."""
+        if time_limit is None or time_limit == math.inf:
+            return None
+        self.section = self.open("timeout", f"timeout {seconds(time_limit)}")
+        return self.section
+
+    def end_ask(self, section: OpenSection | None, *, has_expired: bool = False) -> None:
+        if section is not None and section.outer is not None:
+            self.section = section.outer
+            if has_expired:
+                section.label += _EXPIRED
+
     def skip(self, kind: SectionKind, function: object, outer: OpenSection | None = None) -> None:
         """Add a section for a *function* that is not called."""
         section = self.open(kind, kind, outer)
@@ -216,7 +232,7 @@ def _timeout(node: TimedOut[Any], fiber: ShapeFiber) -> Any:
 
     def on_end(outcome: Exit[Any, Any]) -> None:
         if wait.error is not None:
-            section.label += " (expired)"
+            section.label += _EXPIRED
             if not section.is_attached:
                 fiber.sections.describe(section, name_of(node.source))
         resume(outcome)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import inspect
 import types
 import typing
+from annotationlib import Format
 from collections import abc, deque
 from collections.abc import Awaitable
 from datetime import date, datetime, time, timedelta
@@ -21,9 +22,10 @@ from returns.maybe import Maybe, Nothing
 from returns.result import Result, Success
 
 from effactor._internal.fields import names_of
+from effactor._internal.lazy_annotations import annotations_of
+from effactor._internal.type_aliases import unaliased
 from effactor.actors._ref import ActorRef
 from effactor.programs._program import Program
-from effactor.programs._type_hints import unaliased
 from effactor_interpreters.fibers.outcomes import Marker
 from effactor_interpreters.fibers.synchronous import EPOCH
 
@@ -89,8 +91,15 @@ def _defining_function(function: Any) -> str:
 def _declared_result(function: Callable[..., Any]) -> Any:
     """Return a function's return annotation, unwrapping `Awaitable[T]` to `T`."""
     try:
-        annotation = typing.get_type_hints(function).get("return", Any)
-    except Exception:  # an annotation may use a name that is only imported for type checkers
+        # Evaluate no other annotation, because the type of a parameter may exist only for checkers.
+        result = types.SimpleNamespace(
+            __annotations__={"return": annotations_of(function).get("return", Any)},
+            __type_params__=getattr(function, "__type_params__", ()),
+        )
+        variables = getattr(inspect.unwrap(function), "__globals__", {})
+        hints = typing.get_type_hints(result, variables, format=Format.FORWARDREF)
+        annotation = unaliased(hints["return"])
+    except Exception:  # evaluating an annotation may raise anything
         return Any
     origin = typing.get_origin(annotation)
     arguments = typing.get_args(annotation)
