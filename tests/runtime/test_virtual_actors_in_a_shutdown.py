@@ -19,6 +19,7 @@ from effactor import (
     ActorSystem,
     VirtualActorRegistry,
     free_ask,
+    free_call,
     free_sleep,
     free_tell,
     virtual,
@@ -105,6 +106,54 @@ async def test_a_cleanup_starts_its_receiver(system: ActorSystem, send: Any) -> 
     await system.shutdown()
     await run
     assert log == ["a starts", "refund", "a stops"]
+
+
+@pytest.mark.parametrize("is_virtual", [True, False])
+@pytest.mark.parametrize("how", ["call", "finally", "tasks", "run_free"])
+async def test_so_does_the_function_of_a_cleanup(
+    system: ActorSystem, how: str, is_virtual: bool
+) -> None:
+    ref = node("a") if is_virtual else await system.spawn(Node, "a")
+
+    async def refund() -> None:
+        await asyncio.sleep(1)
+        if how == "run_free":
+            await system.run_free(free_ask(ref, Job("refund")))
+        elif how == "tasks":
+            await asyncio.gather(ref.ask(Job("refund")))
+        else:
+            await ref.ask(Job("refund"))
+
+    async def purchase() -> None:
+        try:
+            await asyncio.sleep(3600)
+        finally:
+            await refund()
+
+    program = (
+        free_call(purchase) if how == "finally" else free_sleep(3600).ensure(free_call(refund))
+    )
+    run = asyncio.gather(system.run_free(program), return_exceptions=True)
+    await asyncio.sleep(0.01)
+    await system.shutdown()
+    await run
+    assert log == ["a starts", "refund", "a stops"]
+
+
+async def test_a_task_that_a_step_has_left_behind_does_not_delay_the_end(
+    system: ActorSystem,
+) -> None:
+    tasks: list[asyncio.Task[None]] = []
+
+    async def produce() -> None:
+        while True:
+            await node("a").ask(Job("work", seconds=1))
+
+    await system.run_free(free_call(lambda: tasks.append(asyncio.create_task(produce()))))
+    await asyncio.sleep(0.5)
+    assert await seconds_of_shutdown(system) == 0.5
+    with pytest.raises(ActorStopped):
+        await tasks[0]
 
 
 @pytest.mark.parametrize("mode", ["after_current", "now"])

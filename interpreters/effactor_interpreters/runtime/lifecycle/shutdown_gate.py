@@ -11,6 +11,7 @@ from contextlib import suppress
 from contextvars import Context, ContextVar
 from typing import TYPE_CHECKING, Any, Final, override
 
+from effactor._steps.running_calls import IN_HANDLER, current_call
 from effactor.actors._errors import ActorStopped
 from effactor_interpreters.runtime.lifecycle.start_and_stop import activation_of
 from effactor_interpreters.runtime.state.dead_letters import CLOSED
@@ -18,6 +19,7 @@ from effactor_interpreters.runtime.state.envelope import (
     unpack_item,
     unwrap_message,
 )
+from effactor_interpreters.runtime.state.owning_systems import OWNING_SYSTEMS
 from effactor_interpreters.runtime.state.runs import ProgramRun
 from effactor_interpreters.runtime.state.system_messages import SystemMessage
 from effactor_interpreters.runtime.turns.turn import IDLE, STOPPED
@@ -60,8 +62,8 @@ class ShutdownGate:
     """Wraps a `World`, and delivers only the messages that come from inside the system.
 
     Three kinds of senders count as inside: the system's actors, tasks that their handlers start
-    from now on, and interrupted programs. The programs count because their cleanup may need the
-    actors.
+    from now on, and interrupted programs with their steps. The programs count because their cleanup
+    may need the actors.
 
     Attributes:
         starts_virtual_actors: Whether a message from inside may still start its virtual actor.
@@ -127,12 +129,22 @@ class ShutdownGate:
     def is_inside(self) -> bool:
         """Return whether the running code belongs to the system."""
         system = self._system
-        if _INSIDE.get() is system:
+        if _INSIDE.get() is system or self._is_in_step():
             return True
         sender = system.sender()
         if isinstance(sender, ProgramRun):
             return sender in self._runs
         return getattr(sender, "system", None) is system  # a plain task has no `system`
+
+    def _is_in_step(self) -> bool:
+        """Return whether the code is a `free_call` or `free_thread` of an interrupted program.
+
+        A task that has outlived its step looks the same, but only until those programs have ended.
+        """
+        system = self._system
+        if current_call.get() in {None, IN_HANDLER} or system not in OWNING_SYSTEMS.get():
+            return False
+        return not self._runs.keys().isdisjoint(system.runs.keys())
 
     def on_virtual_actor_started(self, cell: Cell) -> None:
         """Let the shutdown wait for a new virtual actor and stop it, and let the actor send."""
