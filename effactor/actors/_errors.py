@@ -320,7 +320,7 @@ class UnboundRef(EffactorError):
             return (
                 f"the ref {path} is not bound to a system, and {self.reason}; write "
                 '"await system.ask(ref, message)" or "await system.tell(ref, message)", or in a '
-                "program free_ask or free_tell"
+                "program free_ask or free_tell; in a thread, write system.block_on for await"
             )
         return (
             f"ActorRef.at({path}) is not bound to a system: use it in a program "

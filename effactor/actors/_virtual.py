@@ -148,7 +148,8 @@ def virtual(cls: type[Actor[M]], id: str) -> ActorRef[M]:  # noqa: A002 - the st
     The ref is plain data, and belongs to no system. Its `ask` and `tell` use the system of the
     running handler or step; or else the system of the enclosing `async with ActorSystem()`; or
     else, as in a web request, the only system that is open on this event loop. If none or several
-    are open, they raise `UnboundRef`: then write `system.ask(ref, message)`.
+    are open, they raise `UnboundRef`: then write `system.ask(ref, message)`. `ask_threadsafe` and
+    `tell_threadsafe` do the same, and in any other thread they use the process's only open system.
 
     If the constructor has arguments, or the ref has been stored or pickled, the system must know
     the class: `VirtualActorRegistry(system, actors=[partial(Card, gateway)])`.
@@ -164,8 +165,8 @@ def virtual(cls: type[Actor[M]], id: str) -> ActorRef[M]:  # noqa: A002 - the st
         >>> from effactor import Actor, virtual
         >>> class Cart(Actor[str]):
         ...     def on_receive(self, message: str) -> None: ...
-        >>> virtual(Cart, "ada") == virtual(Cart, "ada"), virtual(Cart, "ada").name
-        (True, 'ada')
+        >>> virtual(Cart, "ada") == virtual(Cart, "ada"), virtual(Cart, "eu/ada").name
+        (True, 'eu/ada')
     """
     path = checked_virtual_id("virtual", cls, id).path
     return ActorRef(path, None, Address(path, cls))

@@ -1,7 +1,7 @@
 """A service for test_generated_ends.py: it accepts the work of a plan, and ends as the plan says.
 
 It prints one line for each event: `offered`, `accepted`, `handled` and `cleaned` with the name of
-an item, and `started` and `stopped` with the name of an actor.
+an item, and `started` and `stopped` with a name for the instance of an actor.
 """
 
 from __future__ import annotations
@@ -14,6 +14,7 @@ import signal
 import sys
 import threading
 import time
+import uuid
 from contextlib import suppress
 from functools import partial
 from typing import Any, NamedTuple
@@ -23,10 +24,12 @@ from effactor import (
     ActorRef,
     ActorSystem,
     Program,
+    VirtualActorRegistry,
     free_ask,
     free_call,
     free_sleep,
     free_thread,
+    virtual,
 )
 from effactor.errors import ActorStopped
 from effactor.stream_agents import App, StreamT
@@ -34,12 +37,16 @@ from effactor.topics import Subscription, topic
 
 
 class Item(NamedTuple):
-    """A piece of work. Its *receiver* is an actor, a topic, an agent, or a program's name."""
+    """A piece of work. Its *receiver* is an actor, a topic, an agent, or a program's name.
+
+    If it has a *ledger*, it counts as handled or cleaned once that virtual actor has heard of it.
+    """
 
     name: str
     kind: str  # "tell", "blocking", "group", "agent" or "program"
     receiver: str
     seconds: float
+    ledger: str = ""
 
 
 class Plan(NamedTuple):
@@ -58,16 +65,20 @@ def say(event: str, name: str) -> None:
 
 class Reporting(Actor[Any]):
     def on_started(self) -> None:
-        say("started", self.context.self_ref.name)
+        self.instance = f"{self.context.self_ref.name}-{uuid.uuid4()}"
+        say("started", self.instance)
 
     def on_stopped(self) -> None:
-        say("stopped", self.context.self_ref.name)
+        say("stopped", self.instance)
 
 
 class Worker(Reporting):
     async def on_receive(self, message: Item) -> None:
         await asyncio.sleep(message.seconds)
-        say("handled", message.name)
+        if message.ledger:
+            await virtual(Ledger, message.ledger).tell(("handled", message.name))
+        else:
+            say("handled", message.name)
 
 
 class Consumer(Worker):
@@ -81,7 +92,10 @@ class Consumer(Worker):
 class Blocking(Reporting, dispatcher="thread"):
     def on_receive(self, message: Item) -> None:
         time.sleep(message.seconds)
-        say("handled", message.name)
+        if message.ledger:
+            virtual(Ledger, message.ledger).tell_threadsafe(("handled", message.name))
+        else:
+            say("handled", message.name)
 
 
 class Ledger(Reporting):
@@ -99,6 +113,7 @@ class Service:
     def __init__(self, plan: Plan) -> None:
         self.plan = plan
         self.system = ActorSystem()
+        VirtualActorRegistry(self.system, idle_seconds=0.02)
         self.actors: dict[str, ActorRef[Any]] = {}
         self.programs: list[asyncio.Future[Any]] = []
         self.app = App("service")
@@ -109,13 +124,13 @@ class Service:
 
     async def start(self) -> None:
         self.actors["ledger"] = await self.system.spawn(Ledger, "ledger")
-        for _, kind, name, _ in self.plan.items:
+        for _, kind, name, *_ in self.plan.items:
             factory = {"tell": Worker, "blocking": Blocking, "group": partial(Consumer, name)}
             if kind in factory and name not in self.actors:
                 self.actors[name] = await self.system.spawn(factory[kind], name)
 
     def workflow(self, item: Item) -> Program[Any, Any]:
-        ledger = self.actors["ledger"]
+        ledger = virtual(Ledger, item.ledger) if item.ledger else self.actors["ledger"]
         steps = (
             free_call(say, "accepted", item.name)
             .then(free_sleep(0.01))

@@ -1,5 +1,7 @@
 """A random mix of programs, tells, groups and blocking actors ends at a random moment, in each way.
 
+Much of that work ends with a message to a virtual actor, which is in memory, idle or new.
+
 The oracle: nothing happens twice. If the work fits into the timeout, each accepted item is handled.
 Otherwise the log names the receiver of each item that is not. Each actor gets its `on_stopped`.
 """
@@ -54,7 +56,9 @@ def draw_plan(way: str, seed: int, *, fits: bool) -> Plan:
         seconds = random.uniform(0, 0.3 if kind == "program" else 0.04)
         if not fits and random.random() < 0.2:
             seconds = 0.5 if kind == "blocking" else _TOO_LONG  # nothing can cancel a thread
-        items.append(Item(f"item-{number}", kind, receiver, seconds))
+        ledgers = ["", f"shared-{random.randrange(3)}", f"own-{number}"]
+        ledger = random.choice(ledgers) if fits or kind == "program" else ""
+        items.append(Item(f"item-{number}", kind, receiver, seconds, ledger))
     if not fits:  # so a second signal always finds the shutdown under way
         items[0] = Item("item-0", "tell", "tell-0", _TOO_LONG)
     if way in _URGENT:  # the second signal waits for the end of the programs

@@ -145,8 +145,3 @@ async def test_a_task_that_outlives_its_system_does_not_move_to_the_next() -> No
         may_ask.set()
         with pytest.raises(ActorStopped):
             await task
-
-
-def test_another_thread_is_told_what_to_write() -> None:
-    with pytest.raises(RuntimeError, match=r"system\.block_on\(ref\.ask"):
-        ADA.tell_threadsafe("count")

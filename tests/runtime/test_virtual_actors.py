@@ -346,7 +346,7 @@ async def test_an_id_is_any_text(system: ActorSystem, id_: str) -> None:
     registry = VirtualActorRegistry(system)
     name, path = await registry.ask(Named, id_, "who?")
     assert VirtualId.at(path) == VirtualId.of(Named, id_)
-    assert name == id_.replace("%", "%25").replace("/", "%2F")
+    assert name == id_
     assert VirtualId._from_key(VirtualId.of(Named, id_).key) == registry.active_ids[0]
 
 

@@ -9,6 +9,7 @@ from functools import partial
 from typing import Any
 
 import pytest
+from lives import DAY, SUSPENDED, as_main, life, outsider, simulated
 from worlds import in_one_world
 
 from effactor import (
@@ -19,12 +20,15 @@ from effactor import (
     Succeeded,
     VirtualActorRegistry,
     free_ask,
+    free_call,
+    free_sleep,
     free_stop,
     free_tell,
     virtual,
 )
 from effactor.actors import MemoryRegistryStore
 from effactor.interpreters import dry_run
+from effactor.programs import free_patched
 from effactor_interpreters.runtime.virtual.registry import register
 
 USER: ContextVar[str] = ContextVar("user", default="nobody")
@@ -70,6 +74,46 @@ def test_it_is_plain_data() -> None:
     trace = dry_run(free_ask(ref, "add"), answers={"add": 7})
     assert trace.outcome == Succeeded(7)
     assert trace.records[0].target == at.path
+
+
+class Mirror(Actor[str]):
+    async def on_receive(self, message: str) -> Any:
+        if message == "child":
+            return (await self.context.spawn(Counter, "a%2Fb")).name
+        return virtual(Mirror, self.context.self_ref.name)
+
+
+@pytest.mark.parametrize("id_", ["eu/ada", "100% tea", "eu%2Fada", "a\nb\u2028", "%", "/"])
+async def test_the_name_of_a_ref_leads_back_to_its_actor(system: ActorSystem, id_: str) -> None:
+    ref = virtual(Mirror, id_)
+    assert ref.name == id_
+    assert pickle.loads(pickle.dumps(ref)).name == id_
+    assert (await ref.ask("self")).path == ref.path
+
+
+async def test_other_names_are_not_unescaped(system: ActorSystem) -> None:
+    assert (await system.spawn(Counter, "a%2Fb")).name == "a%2Fb"
+    assert await virtual(Mirror, "eu/ada").ask("child") == "a%2Fb"
+
+
+async def greet(name: str, seconds: float) -> str:
+    await asyncio.sleep(seconds)
+    return name
+
+
+@pytest.mark.parametrize("seconds", [0, 60], ids=["finished", "open"])
+@simulated
+async def test_check_names_a_run_that_has_passed_an_escaped_name(seconds: float) -> None:
+    def greeting(name: str) -> Any:
+        return free_call(greet, name, seconds).tap(lambda _: free_sleep(DAY))
+
+    ref = virtual(Counter, "eu/ada")
+    escaped = ref.path.rpartition("/")[2]
+    assert await life(greeting(escaped), 1) == SUSPENDED
+    async with outsider(as_main(greeting(ref.name))) as durable:
+        assert list(await durable.check()) == ["r"]
+    patched = free_patched("ids").bind(lambda is_new: greeting(ref.name if is_new else escaped))
+    assert await life(patched) == "eu%2Fada"
 
 
 async def test_it_needs_no_registry(system: ActorSystem) -> None:

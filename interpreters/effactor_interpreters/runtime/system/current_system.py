@@ -6,33 +6,41 @@
 For a virtual actor's ref the choice matters, because each system has its own actor with its own
 state. Invariant: we use that ref only if the system is unambiguous. We try the system of the
 current handler or step, then the single enclosing `async with`, then the only open system on this
-event loop.
+event loop. A thread whose event loop has no system, or that has no event loop, can only use
+`tell_threadsafe` and `ask_threadsafe`. They use the only open system of the process.
 """
 
 from __future__ import annotations
 
 import asyncio
 from dataclasses import dataclass
+from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 from weakref import WeakKeyDictionary
 
 from effactor._internal.quoting import quoted
 from effactor._steps.scopes import PROGRAM_BODY, current_scope
 from effactor.actors._errors import UnboundRef
-from effactor_interpreters.runtime.actors.finding import binding_for
+from effactor.actors._virtual import Address, VirtualId
+from effactor_interpreters.runtime.actors.finding import binding_for, no_actor_error, receiver
 from effactor_interpreters.runtime.actors.virtual_actors import activations_of
 from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.owning_systems import ENTERED_SYSTEM, OWNING_SYSTEMS
 from effactor_interpreters.runtime.state.parts import Part
+from effactor_interpreters.runtime.threads import loop_thread
+from effactor_interpreters.runtime.threads.from_threads import VirtualReceiver
+from effactor_interpreters.runtime.turns.current_task import running_loop
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Callable, Sequence
 
     from effactor.actors._ref import ActorRef, Binding
     from effactor_interpreters.runtime.actors.finding import MissingActor
     from effactor_interpreters.runtime.state.system import System
 
 _ALL_SYSTEMS: Final[WeakKeyDictionary[System, None]] = WeakKeyDictionary()
+
+_FROM_ANY_THREAD: Final = frozenset({"tell_threadsafe", "ask_threadsafe"})
 
 
 @dataclass
@@ -98,7 +106,9 @@ def note_new_system(system: System) -> None:
     _ALL_SYSTEMS[system] = None
 
 
-def resolve_in_current_system(where: str, ref: ActorRef[Any]) -> Binding | MissingActor:
+def resolve_in_current_system(
+    where: str, ref: ActorRef[Any]
+) -> Binding | MissingActor | VirtualReceiver:
     """Resolve a virtual actor's ref in the current system.
 
     Raise `UnboundRef` if there is no current system, or more than one.
@@ -107,24 +117,46 @@ def resolve_in_current_system(where: str, ref: ActorRef[Any]) -> Binding | Missi
         reason = "the body of a durable workflow would send the message again in each replay"
         raise UnboundRef(ref.path, reason)
     systems = OWNING_SYSTEMS.get() or _systems_of_this_loop()
+    if not systems and where in _FROM_ANY_THREAD:
+        systems = _open_systems(_is_open_to_this_thread)
     if len(systems) > 1:
         names = " or ".join(sorted(quoted(system.name) for system in systems))
         raise UnboundRef(ref.path, f"here it may mean the actor of the system {names}")
     if not systems:
         raise UnboundRef(ref.path, 'this code does not run inside "async with ActorSystem()"')
+    if where in _FROM_ANY_THREAD:
+        return _virtual_receiver(systems[0], ref)
     systems[0].bind()
     return binding_for(systems[0], where, ref)
 
 
+def _virtual_receiver(system: System, ref: ActorRef[Any]) -> VirtualReceiver:
+    bound = ref._binding
+    if type(bound) is Address:
+        cls = bound.cls
+    else:
+        cls = activations_of(system).kinds.get(VirtualId.at(ref.path).kind)
+    has_mailbox = cls is not None and cls.__effactor_props__.mailbox is not None
+    return VirtualReceiver(system, ref.path, partial(_running, system, ref), has_mailbox)
+
+
+def _running(system: System, ref: ActorRef[Any], message: object) -> Cell:
+    cell = receiver(system, ref)
+    if cell is None:
+        raise no_actor_error(system, ref, message)
+    return cell
+
+
 def _systems_of_this_loop() -> Sequence[System]:
     """List the candidate systems for a task that inherited no system, such as a web request."""
-    try:
-        loop = asyncio.get_running_loop()
-    except RuntimeError:
-        return []
+    loop = running_loop()
+    return [] if loop is None else _open_systems(partial(_is_open, loop=loop))
+
+
+def _open_systems(is_open: Callable[[System], bool]) -> Sequence[System]:
     # `keyrefs` returns a copy, so this is safe even if another thread creates a system.
     alive = (reference() for reference in _ALL_SYSTEMS.keyrefs())
-    systems = [system for system in alive if system is not None and _is_open(system, loop)]
+    systems = [system for system in alive if system is not None and is_open(system)]
     if len(systems) == 1 and systems[0].parts.find(_Entered) is None:
         # Do not pick a system that was never entered with `async with`. It may be some library's
         # internal system.
@@ -134,6 +166,16 @@ def _systems_of_this_loop() -> Sequence[System]:
 
 def _is_open(system: System, loop: object) -> bool:
     return system.loop is loop and not system.is_closed
+
+
+def _is_open_to_this_thread(system: System) -> bool:
+    """A simulated thread sees only the systems of its simulation, and a real one none of them."""
+    simulated_loop = loop_thread.simulated_loop()
+    if simulated_loop is not None:
+        return _is_open(system, simulated_loop)
+    if system.loop is None or system.world.is_simulated:
+        return False
+    return not (system.is_closed or system.loop.is_closed())
 
 
 def _is_unused_default(system: System) -> bool:

@@ -12,6 +12,9 @@ If the sender is a handler in a thread, the message is sent in the name of its a
 A tell to a mailbox that blocks its senders waits only if that mailbox seems to be full. A thread
 must not need the event loop for each tell, because the loop may be waiting for that thread. If
 another sender takes the room first, the message waits for room, and its thread does not.
+
+A virtual actor may start or stop while a message is on its way, so only the callback looks up its
+cell: see `VirtualReceiver`.
 """
 
 from __future__ import annotations
@@ -23,9 +26,10 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
 from threading import get_ident
-from typing import TYPE_CHECKING, Any, Final, cast
+from typing import TYPE_CHECKING, Any, Final, cast, final
 
 from effactor._internal.arguments import Duration
+from effactor._internal.quoting import error_text
 from effactor._steps.scopes import get_current_scope
 from effactor._steps.work import unstored_work
 from effactor.actors._errors import ActorStopped, MailboxFull
@@ -38,7 +42,7 @@ from effactor_interpreters.runtime.state.envelope import (
     MessageEnvelope,
     attributed_to_message,
 )
-from effactor_interpreters.runtime.state.held_sends import HELD_SENDS, try_hold
+from effactor_interpreters.runtime.state.held_sends import HELD_SENDS, held_sends, try_hold
 from effactor_interpreters.runtime.state.loop_checks import check_not_forked
 from effactor_interpreters.runtime.state.replies import outcome
 from effactor_interpreters.runtime.state.runs import acting_as
@@ -61,6 +65,7 @@ if TYPE_CHECKING:
     from effactor.actors._envelope import MessageKind, SendOptions
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.mailbox import MessageQueue
+    from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.runtime.state.thread_turn import ThreadTurn
 
 _LOOP_CLOSED: Final = "cannot be reached: the event loop of its system is closed"
@@ -93,18 +98,82 @@ def tell_from_thread(cell: Cell, message: object, options: SendOptions | None = 
             cell, "tell_threadsafe", message, _TellFromThread(cell, message, options)
         )
     elif len(queue.on_their_way) + queue.waiting < capacity:
-        _tell_to_blocking_mailbox(queue, message, options, None)
+        _tell_to_blocking_mailbox(cell, queue.on_their_way, message, options, None)
+    elif system.world.is_on_loop():
+        raise _full_on_loop(cell, message, capacity)
     else:
-        _wait_for_room(queue, capacity, message, options)
+        _wait_until_accepted(cell, queue.on_their_way, message, options)
 
 
-def try_ask_directly(cell: Cell, message: object) -> DirectReply | None:
+@final
+@dataclass(eq=False, repr=False, slots=True)
+class VirtualReceiver:
+    """Stands for a virtual actor in any thread, whether or not the actor is in memory.
+
+    Attributes:
+        running: Returns the cell that gets a message, and starts it if necessary. Only the event
+            loop may call it.
+        has_mailbox: Whether the class declares a mailbox, which may block its senders.
+    """
+
+    system: System
+    path: str
+    running: Callable[[object], Cell]
+    has_mailbox: bool
+    queue: None = None  # a virtual actor has no run to which a thread could append
+
+    @property
+    def full_path(self) -> str:
+        return f"/{self.system.name}{self.path}"
+
+    def send(self, message: object, options: SendOptions | None, fiber: None) -> Any:
+        """Like `Cell.send`, and likewise only for the event loop."""
+        return self.running(message).send(message, options, fiber)
+
+    def tell_threadsafe(self, message: object, options: SendOptions | None = None) -> None:
+        """Like `tell_from_thread`, but also wait if only the event loop knows whether we must."""
+        system = self.system
+        check_not_forked(system, "tell_threadsafe")
+        if system.is_closed and not system.loop.is_closed():
+            system.dead_letter(message, self.full_path, system.shutdown_phrase, NOBODY)
+            return
+        is_on_loop = system.world.is_on_loop()
+        is_held = held_sends(system) is not None
+        if is_held and is_on_loop:
+            self.send(message, options, None)
+            return
+        cell = system.cells.get(self.path)
+        queue = None if cell is None else cell.queue
+        on_their_way = set[object]() if queue is None else queue.on_their_way
+        if queue is None:
+            must_wait = self.has_mailbox and not is_on_loop and not system.closing
+        else:
+            capacity = queue.blocking_capacity
+            must_wait = capacity is not None and len(on_their_way) + queue.waiting >= capacity
+            if capacity is not None and must_wait and is_on_loop and not system.loop.is_closed():
+                raise _full_on_loop(queue.cell, message, capacity)
+        # If a held message cannot be stored, its sender must get the error before it commits.
+        if must_wait or is_held:
+            _wait_until_accepted(self, on_their_way, message, options)
+        else:
+            _tell_to_blocking_mailbox(self, on_their_way, message, options, None)
+
+    def ask_threadsafe(
+        self, message: object, timeout: Duration | None, options: SendOptions | None = None
+    ) -> Future[Any]:
+        return ask_from_thread(self, message, timeout, options)
+
+
+type _Receiver = Cell | VirtualReceiver
+
+
+def try_ask_directly(cell: _Receiver, message: object) -> DirectReply | None:
     """Append an ask without a timeout to the actor's run. Return None if nothing was sent."""
     appended = _try_append(cell, message, "ask")
     return None if isinstance(appended, bool) else appended
 
 
-def _try_append(cell: Cell, message: object, kind: MessageKind) -> DirectReply | bool:
+def _try_append(cell: _Receiver, message: object, kind: MessageKind) -> DirectReply | bool:
     """Append a message to the actor's run. Return False if it needs the event loop.
 
     Otherwise return the future of an ask, or True for a tell.
@@ -112,6 +181,7 @@ def _try_append(cell: Cell, message: object, kind: MessageKind) -> DirectReply |
     queue = cell.queue
     if queue is None or (run := queue.run) is None or queue.on_their_way:
         return False
+    cell = queue.cell
     system = cell.system
     if system.traced or system.closing or system.is_forked:
         return False
@@ -131,44 +201,51 @@ def _try_append(cell: Cell, message: object, kind: MessageKind) -> DirectReply |
     return envelope.is_simple and run.try_append(envelope) and (reply or True)
 
 
-def _wait_for_room(
-    queue: MessageQueue, capacity: int, message: object, options: SendOptions | None
+def _full_on_loop(cell: Cell, message: object, capacity: int) -> MailboxFull:
+    error = MailboxFull(cell.full_path, message, capacity)
+    error.add_note(
+        "tell_threadsafe cannot wait for room on the thread of the actor's event loop; write "
+        "await ref.tell(...)"
+    )
+    return error
+
+
+def _wait_until_accepted(
+    cell: _Receiver, on_their_way: set[object], message: object, options: SendOptions | None
 ) -> None:
-    """Block the calling thread until a mailbox that seems to be full has taken the message."""
-    cell = queue.cell
+    """Block the calling thread until the mailbox has taken the message."""
     turn = turn_of_thread()
     if turn is not None and turn.cell.system is cell.system:
         turn.wait_for(partial(_tell_as_actor, cell, message, options))
-    elif cell.system.world.is_on_loop():
-        error = MailboxFull(cell.full_path, message, capacity)
-        error.add_note(
-            "tell_threadsafe cannot wait for room on the thread of the actor's event loop; write "
-            "await ref.tell(...)"
-        )
-        raise error
     else:
         accepted = Future[None]()
-        _tell_to_blocking_mailbox(queue, message, options, accepted)
+        _tell_to_blocking_mailbox(cell, on_their_way, message, options, accepted)
         accepted.result()
 
 
-async def _tell_as_actor(cell: Cell, message: object, options: SendOptions | None) -> None:
+async def _tell_as_actor(cell: _Receiver, message: object, options: SendOptions | None) -> None:
     room = cell.send(message, options, None)
     if room is not None:
         await outcome(room)
 
 
 def _tell_to_blocking_mailbox(
-    queue: MessageQueue, message: object, options: SendOptions | None, accepted: Future[None] | None
+    cell: _Receiver,
+    on_their_way: set[object],
+    message: object,
+    options: SendOptions | None,
+    accepted: Future[None] | None,
 ) -> None:
     token = object()
-    queue.on_their_way.add(token)
+    on_their_way.add(token)
     try:
         job = None if accepted is None else job_of_this_thread()
-        telling = _BlockingTellFromThread(queue, message, options, token, accepted, job)
-        _call_on_actor_loop(queue.cell, "tell_threadsafe", message, telling)
+        telling = _BlockingTellFromThread(
+            cell, message, options, on_their_way, token, accepted, job
+        )
+        _call_on_actor_loop(cell, "tell_threadsafe", message, telling)
     except BaseException:
-        queue.on_their_way.discard(token)
+        on_their_way.discard(token)
         raise
 
 
@@ -186,7 +263,7 @@ def _log_if_long(cell: Cell, room: asyncio.Future[None]) -> None:
 
 
 def ask_from_thread(
-    cell: Cell, message: object, timeout: Duration | None, options: SendOptions | None = None
+    cell: _Receiver, message: object, timeout: Duration | None, options: SendOptions | None = None
 ) -> Future[Any]:
     """Send an ask from another thread. Cancelling the returned future cancels the ask.
 
@@ -253,46 +330,51 @@ class _TellFromThread:
 
 @dataclass(eq=False, repr=False, slots=True)
 class _BlockingTellFromThread:
-    """An event loop callback that sends a tell to a mailbox whose senders wait for room.
+    """An event loop callback that sends a tell to a mailbox whose senders may wait for room.
 
     Only the loop, and later the future for the room, refer to this object.
     """
 
-    _queue: MessageQueue
+    _cell: _Receiver
     _message: object
     _options: SendOptions | None
-    _token: object  # stands for this message in `MessageQueue.on_their_way`
+    _on_their_way: set[object]  # that of the `MessageQueue`
+    _token: object  # stands for this message in that set
     _accepted: Future[None] | None  # what the thread waits for, if it does
     _job: Future[Any] | None  # the executor's job that the waiting thread runs, if any
     _has_ended: bool = False
 
     def __call__(self) -> None:
         """Send the message. This runs on the event loop's thread."""
+        cell = self._cell
         try:
-            room = self._queue.cell.send(self._message, self._options, None)
+            if type(cell) is VirtualReceiver:
+                cell = cell.running(self._message)
+            room = cell.send(self._message, self._options, None)
         except Exception as error:
             self._end(error)
             return
         finally:
-            self._queue.on_their_way.discard(self._token)
+            self._on_their_way.discard(self._token)
         if room is None:
             self._end(None)
         else:
             room.add_done_callback(self._on_room)
             if self._accepted is not None:
-                _log_if_long(self._queue.cell, room)
+                _log_if_long(cell, room)
             if self._job is not None:
-                watch_for_cycle(self._job, self._queue.cell, room)
+                watch_for_cycle(self._job, cell, room)
 
     def _on_room(self, room: asyncio.Future[None]) -> None:
         self._end(room.exception())
 
     def _end(self, error: BaseException | None) -> None:
         self._has_ended = True
-        cell = self._queue.cell
+        cell = self._cell
         if self._accepted is None:
             if error is not None:
-                cell.system.dead_letter(self._message, cell.full_path, str(error), UNDELIVERED)
+                reason = error_text(error)
+                cell.system.dead_letter(self._message, cell.full_path, reason, UNDELIVERED)
         elif error is None:
             self._accepted.set_result(None)
         else:
@@ -301,7 +383,7 @@ class _BlockingTellFromThread:
     def __del__(self) -> None:
         """Wake the thread, or record a dead letter, if the loop closed before we were done."""
         if not self._has_ended:
-            self._end(ActorStopped(self._queue.cell.full_path, self._message, _LOOP_CLOSED))
+            self._end(ActorStopped(self._cell.full_path, self._message, _LOOP_CLOSED))
 
 
 @dataclass(eq=False, repr=False)
@@ -311,7 +393,7 @@ class _AskFromThread:
     Only the loop, and later the reply future, hold strong references to this object.
     """
 
-    _cell: Cell
+    _cell: _Receiver  # once the ask has been sent, the cell that got it
     _message: object
     _timeout: Duration | None
     _options: SendOptions | None
@@ -327,8 +409,11 @@ class _AskFromThread:
             # Confirm the cancellation, which wakes any thread in `concurrent.futures.wait`.
             self.future_for_thread.set_running_or_notify_cancel()
             return
+        cell = self._cell
         try:
-            future = ask_nowait(self._cell, self._message, self._timeout, self._options)
+            if type(cell) is VirtualReceiver:
+                cell = self._cell = cell.running(self._message)
+            future = ask_nowait(cell, self._message, self._timeout, self._options)
         except Exception as error:
             # Pass the error to the calling thread, which would otherwise wait forever.
             self._fail(error)
@@ -341,8 +426,9 @@ class _AskFromThread:
     async def wait_as(self, asker: Cell) -> None:
         """Wait for the outcome in a handler of *asker*. This runs on that actor's event loop."""
         reply = None if self.reply is None else self.reply()
-        if reply is not None:
-            await wait_for_reply(self._cell, self._message, reply, asker)
+        cell = self._cell
+        if reply is not None and type(cell) is not VirtualReceiver:
+            await wait_for_reply(cell, self._message, reply, asker)
 
     def _replied(self, reply: asyncio.Future[object]) -> None:
         if reply.cancelled():
@@ -388,11 +474,12 @@ def could_skip_loop(callback: object) -> bool:
         return False
     if isinstance(send, _AskFromThread) and send.future_for_thread.wait_on_loop is None:
         return False  # it has a timeout
-    return could_be_in_run(send._cell, send._message)
+    cell = send._cell
+    return not isinstance(cell, VirtualReceiver) and could_be_in_run(cell, send._message)
 
 
 def _forward_cancellation(
-    cell: Cell, asking: weakref.ref[_AskFromThread], future_for_thread: Future[Any]
+    cell: _Receiver, asking: weakref.ref[_AskFromThread], future_for_thread: Future[Any]
 ) -> None:
     """If the other thread has cancelled its future, cancel the ask on the event loop."""
     if not future_for_thread.cancelled():
@@ -415,7 +502,7 @@ def _forward_cancellation(
 
 
 def _call_on_actor_loop(
-    cell: Cell, what: str, message: object, function: Callable[[], None]
+    cell: _Receiver, what: str, message: object, function: Callable[[], None]
 ) -> None:
     token = object()
     turn = turn_of_thread()
