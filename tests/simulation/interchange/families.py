@@ -11,6 +11,7 @@ from random import Random
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar, get_args
 
 import pytest
+from ordinary_classes import ERRORS, RECORDS
 from simulation.interchange import steps as s
 
 from effactor import Directive
@@ -82,7 +83,13 @@ class Draw:
         directive = self.one_of(Directive.RESTART, Directive.STOP, Directive.RESUME)
         a = self.one_of(*family.kinds)(self)
         b = self.one_of(*family.kinds)(self)
-        return s.Scenario(tuple(clients), a, b, directive, family.has_all_for_one and self.flag())
+        is_all_for_one = family.has_all_for_one and self.flag()
+        classes = s.Classes(
+            error=self.one_of(None, *ERRORS),
+            message=self.one_of(None, *RECORDS),
+            reply=self.one_of(None, *RECORDS),
+        )
+        return s.Scenario(tuple(clients), a, b, directive, is_all_for_one, classes)
 
 
 # ---------------------------------------------------------------- kinds of actors

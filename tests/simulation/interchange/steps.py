@@ -15,6 +15,7 @@ from dataclasses import dataclass
 from functools import cache, partial
 from typing import TYPE_CHECKING, Any, ClassVar, Final, Literal, override
 
+from ordinary_classes import ERRORS, record_class
 from simulation.interchange.surroundings import PacedThread
 
 from effactor import (
@@ -81,8 +82,29 @@ class Planted(Exception):
     """What the step `Raise` raises."""
 
 
+@dataclass(frozen=True)
+class Classes:
+    """How the errors, messages and replies of a scenario are written: see `ordinary_classes`."""
+
+    error: str | None = None
+    message: str | None = None
+    reply: str | None = None
+
+    def planted(self) -> Exception:
+        return Planted() if self.error is None else ERRORS[self.error]("planted")
+
+    def reply_of(self, name: str) -> object:
+        return name if self.reply is None else record_class(self.reply, Reply, "name")(name=name)
+
+
+class Reply:
+    __slots__ = ()
+
+
 class Stage:
     """What the steps of one run share."""
+
+    classes = Classes()
 
     def __init__(self, system: ActorSystem, history: list[str]) -> None:
         self.system = system
@@ -199,6 +221,24 @@ class ProgramJob(Job): ...
 class StreamJob(Job): ...
 
 
+class OtherJob:
+    """The base of messages that have the fields of a `Job`, but are another kind of class."""
+
+    __slots__ = ()
+
+
+class OtherPlainJob(OtherJob):
+    __slots__ = ()
+
+
+class OtherAsyncJob(OtherJob):
+    __slots__ = ()
+
+
+class OtherProgramJob(OtherJob):
+    __slots__ = ()
+
+
 @dataclass(frozen=True, repr=False)
 class LateJob(Job):
     """A job whose handler waits for so many seconds before it replies."""
@@ -207,11 +247,15 @@ class LateJob(Job):
 
 
 def job_of(work: Work, stage: Stage, name: str) -> Job:
+    if stage.classes.message is not None:
+        bases = {"def": OtherPlainJob, "async": OtherAsyncJob, "program": OtherProgramJob}
+        cls = record_class(stage.classes.message, bases[work.style], "stage", "name", "steps")
+        return cls(stage=stage, name=name, steps=work.steps)
     kinds = {"def": PlainJob, "async": AsyncJob, "program": ProgramJob}
     return kinds[work.style](stage, name, work.steps)
 
 
-class Worker(Actor[Job | Terminated]):
+class Worker(Actor[Job | OtherJob | Terminated]):
     """It does what its messages say."""
 
     stage: Stage | None = None
@@ -223,20 +267,20 @@ class Worker(Actor[Job | Terminated]):
         return job.steps, job.stage, job.name
 
     @handler
-    def plain(self, job: PlainJob) -> str:
-        return as_call(*self._begin(job))
+    def plain(self, job: PlainJob | OtherPlainJob) -> object:
+        return job.stage.classes.reply_of(as_call(*self._begin(job)))
 
     @handler
-    async def awaiting(self, job: AsyncJob) -> str:
-        return await as_coroutine(*self._begin(job))
+    async def awaiting(self, job: AsyncJob | OtherAsyncJob) -> object:
+        return job.stage.classes.reply_of(await as_coroutine(*self._begin(job)))
 
     @handler
-    def returning(self, job: ProgramJob) -> AnyProgram:
+    def returning(self, job: ProgramJob | OtherProgramJob) -> AnyProgram:
         program = as_program(*self._begin(job))
         if Stash() in job.steps and not self.has_stashed:
             self.has_stashed = True
             return stash()
-        return program
+        return program.map(job.stage.classes.reply_of)
 
     @handler
     async def streaming(self, job: StreamJob) -> AsyncIterator[int]:
@@ -306,7 +350,7 @@ class Noting(Middleware):
         try:
             return await next_fn(ctx, message)
         finally:
-            if isinstance(message, Job):
+            if isinstance(message, Job | OtherJob):
                 message.stage.note(message.name, "left the middleware")
 
 
@@ -400,7 +444,7 @@ class Ask(Tell):
         return await ref.ask(job, timeout=self.timeout, options=options)
 
 
-class Link(Actor[Job]):
+class Link(Actor[Job | OtherJob]):
     """It passes each job on through nested helpers, as with a client class and some decorators."""
 
     envelopes = False
@@ -411,7 +455,7 @@ class Link(Actor[Job]):
         self.through_programs = through_programs
 
     @override
-    async def on_receive(self, message: Job) -> object:
+    async def on_receive(self, message: Job | OtherJob) -> object:
         # These entries guide the search, which may need a deviation for each hop.
         message.stage.note(message.name, f"reached {self.context.self_ref.path}")
         try:
@@ -513,11 +557,13 @@ class Raise(Step):
 
     @override
     def program(self, stage: Stage, name: str) -> AnyProgram:
-        return fail(Planted()) if self.is_declared else super().program(stage, name)
+        if self.is_declared:
+            return fail(stage.classes.planted())
+        return super().program(stage, name)
 
     @override
     def call(self, stage: Stage, name: str) -> object:
-        raise Planted
+        raise stage.classes.planted()
 
 
 @dataclass(frozen=True)
@@ -828,6 +874,7 @@ class Scenario:
     b: Kind = Kind()
     directive: Directive = Directive.RESTART
     is_all_for_one: bool = False
+    classes: Classes = Classes()
 
     def make_system(self, **options: Any) -> ActorSystem:
         kind = AllForOneStrategy if self.is_all_for_one else OneForOneStrategy
@@ -836,6 +883,7 @@ class Scenario:
 
     async def play(self, system: ActorSystem, history: list[str]) -> None:
         stage = Stage(system, history)
+        stage.classes = self.classes
         async with system:
             for name, kind in (("a", self.a), ("b", self.b)):
                 stage.refs[name] = await system.run_free(kind.spawn(stage, name))

@@ -18,6 +18,7 @@ from simulation.interchange.steps import (
     AwaitInProgram,
     Both,
     BothInTasks,
+    Classes,
     ForEachItem,
     Kind,
     Raise,
@@ -106,6 +107,9 @@ ONCE_MISSED: Final = {
             Work((Tell("a", Work((_ASKS_IN_A_CIRCLE, Tell("a")), "program")),)),
         ),
         a=Kind(capacity=2, overflow="drop_oldest"),
+    ),
+    "the error of a direct call is frozen": Scenario(
+        (Work((Ask("a", _CRASHES), Ask("a", _CRASHES)), "async"),), classes=Classes(error="frozen")
     ),
     "a handler stops its own actor and asks": Scenario(
         (Work((Ask("a", Work((Stop("a", "now"), Ask("b")), "async")),)),)
