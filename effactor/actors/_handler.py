@@ -12,6 +12,7 @@ from typing import Any, Final, Never, Protocol, TypeVar, overload
 from effactor._internal.arguments import check_type
 from effactor._internal.lazy_annotations import signature
 from effactor._internal.quoting import quoted
+from effactor._internal.type_aliases import unaliased
 from effactor._internal.typevars import E, M, R, T
 from effactor.actors._annotations import (
     MessageType,
@@ -150,6 +151,7 @@ def handler(
     Raises:
         TypeError: If an argument has a wrong type, or *when* does not take two arguments.
     """
+    target = unaliased(target)
     origin: Any = typing.get_origin(target)
     if isinstance(origin, type) and origin is not types.UnionType:
         target = origin  # dispatch goes by class: Fetch[int] is handled as Fetch

@@ -43,6 +43,7 @@ from typing import (
 
 from effactor._internal.lazy_annotations import signature
 from effactor._internal.quoting import quoted
+from effactor._internal.type_aliases import unaliased
 from effactor._internal.typevars import E1, E2, E3, E, R
 from effactor.actors._annotations import annotated_reply, evaluate
 from effactor.actors._decorators import supplied_arguments
@@ -276,7 +277,8 @@ def actormethod(method: Any = _ABSENT, /, *, raises: Any = ()) -> Any:
         TypeError: If the parameters of *method* cannot be the fields of a message, or if *raises*
             has something other than classes.
     """
-    failures: tuple[Any, ...] = raises if type(raises) is tuple else (raises,)  # pyright: ignore[reportUnknownVariableType]
+    given: tuple[Any, ...] = raises if type(raises) is tuple else (raises,)  # pyright: ignore[reportUnknownVariableType]
+    failures = tuple(map(unaliased, given))
     if not all(isinstance(failure, type) for failure in failures):
         raise TypeError(
             "@actormethod: raises must be a class or a tuple of classes, as in "

@@ -23,6 +23,7 @@ from effactor._internal.arguments import (
     in_seconds,
 )
 from effactor._internal.quoting import quoted
+from effactor._internal.type_aliases import unaliased
 from effactor.programs._errors import is_one_of
 from effactor.schedules._schedule import Schedule
 
@@ -231,7 +232,8 @@ def require_strategy(where: str, value: object) -> None:
 
 
 def _checked_table(name: str, table: Table) -> dict[type[Any], Directive]:
-    for cls, directive in cast("Mapping[Any, Any]", table).items():
+    checked = {unaliased(key): value for key, value in cast("Mapping[Any, Any]", table).items()}
+    for cls, directive in checked.items():
         if not (isinstance(cls, type) and issubclass(cls, BaseException)):
             raise TypeError(
                 f"{name}: the keys of decider must be exception classes, got {quoted(cls)}"
@@ -246,7 +248,7 @@ def _checked_table(name: str, table: Table) -> dict[type[Any], Directive]:
                 f"{name}: decider must map {cls.__name__} to a Directive such as "
                 f"Directive.RESTART, got {quoted(directive)}"
             )
-    return dict(table)
+    return checked
 
 
 class StopMode(Enum):

@@ -29,7 +29,7 @@ from effactor.programs._call import free_call
 from effactor.programs._errors import Failed, is_permanent
 from effactor.programs._program import Program
 from effactor.programs._structure import is_program
-from effactor.programs._type_hints import arguments_of
+from effactor.programs._type_hints import arguments_of, unaliased_or_any
 from effactor.schedules._kinds import checked_schedule
 from effactor.schedules._schedule import Schedule
 from effactor_interpreters.runtime.interface.handler_support import support_of
@@ -68,7 +68,7 @@ def types_of(agent: type[Any], base: type[Any]) -> tuple[Any, Any]:
     A type is `Any` if it is not declared, or is a forward reference that cannot be resolved.
     """
     unknown = (typing.TypeVar, typing.ForwardRef, str)
-    found = arguments_of(agent, base) or (Any, Any)
+    found = map(unaliased_or_any, arguments_of(agent, base) or (Any, Any))
     takes, answers = (Any if isinstance(each, unknown) else each for each in found)
     return takes, answers
 

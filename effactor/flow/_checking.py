@@ -22,7 +22,7 @@ from effactor.flow._loop_results import Continue, Done
 from effactor.flow._step_table import STEP_NAMES
 from effactor.flow._traversal import chains_inner_first, numbered_places, reading_order
 from effactor.flow.quorum import QuorumResult
-from effactor.programs._type_hints import union
+from effactor.programs._type_hints import unaliased_or_any, union
 
 
 class _StepTypes(NamedTuple):
@@ -86,19 +86,21 @@ def _types_of_function(function: Callable[..., object]) -> _StepTypes:
         # A flow awaits an `async def` only once. So the return annotation is the output type, even
         # if it is itself awaitable.
         return _StepTypes(argument, returned)
-    return _StepTypes(argument, type_hints.result_type_of(returned))
+    return _StepTypes(argument, unaliased_or_any(type_hints.result_type_of(returned)))
 
 
 def _hints(function: Callable[..., object]) -> dict[str, Annotation]:
     try:
-        return get_type_hints(function)
+        hints = get_type_hints(function)
     except Exception:  # evaluating a user's annotation may raise anything
         return {}
+    return {name: unaliased_or_any(hint) for name, hint in hints.items()}
 
 
 def _tuple_items(annotation: Annotation) -> tuple[Annotation, ...]:
     """Return the item types of a tuple annotation, or `()` for any other annotation."""
-    return get_args(annotation) if origin_of(annotation) is tuple else ()
+    items = get_args(annotation) if origin_of(annotation) is tuple else ()
+    return tuple(map(unaliased_or_any, items))
 
 
 def _first_item(annotation: Annotation) -> Annotation:
@@ -334,4 +336,4 @@ class FlowChecker:
         done_types = [outcome for outcome in outcomes if origin_of(outcome) is Done]
         if len(done_types) != 1:
             return _StepTypes(body.input, Any)
-        return _StepTypes(body.input, get_args(done_types[0])[0])
+        return _StepTypes(body.input, unaliased_or_any(get_args(done_types[0])[0]))

@@ -19,6 +19,7 @@ from typing import TYPE_CHECKING, Any, Final, Generic, TypeAlias, TypeIs, TypeVa
 import effactor.programs._structure as structure
 from effactor._internal.arguments import Duration, bad_argument, check_type, count, in_seconds
 from effactor._internal.quoting import quoted
+from effactor._internal.type_aliases import unaliased
 from effactor.actors._actor import Actor
 from effactor.agents._agent import is_agent, not_a_flow
 from effactor.flow._step_table import step
@@ -620,7 +621,8 @@ def _checked_cases(mapping: Mapping[Any, Any]) -> tuple[tuple[type[Any], Flow[An
     if not mapping:
         raise bad_argument(ValueError, "branch", "mapping must not be empty")
     pairs: list[tuple[type[Any], Flow[Any, Any]]] = []
-    for kind, flow in mapping.items():
+    for key, flow in mapping.items():
+        kind = unaliased(key)
         check_type("branch", "the keys of mapping", kind, type, "types")
         try:
             isinstance(None, kind)  # raises for types such as `Any` or a `TypedDict`

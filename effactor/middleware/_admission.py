@@ -16,6 +16,7 @@ from typing import Any, Final, Literal, NamedTuple, Protocol, cast, final, get_a
 
 from effactor._internal.arguments import check_callable, check_choice, check_type, count, number
 from effactor._internal.quoting import outlined, quoted
+from effactor._internal.type_aliases import unaliased
 from effactor.actors._envelope import Middleware, MiddlewareContext, Next
 from effactor.actors._errors import MessageDropped, Unhandled
 from effactor.actors._ref import ActorRef
@@ -196,12 +197,13 @@ def _is_past_deadline(ctx: MiddlewareContext, at: float) -> bool:
 
 
 def _errors(given: Any) -> tuple[type[Exception], ...]:
-    errors: list[Any] = [*given] if isinstance(given, tuple) else [given]
+    listed: list[Any] = [*given] if isinstance(given, tuple) else [given]
+    errors = tuple(map(unaliased, listed))
     for error in errors:
         # Reject other `BaseException` classes, so that a cancellation is never retried.
         if not (isinstance(error, type) and issubclass(error, Exception)):
             raise TypeError(f"RetryMiddleware: on must be types of Exception, got {quoted(error)}")
-    return tuple(errors)
+    return errors
 
 
 @final

@@ -7,6 +7,7 @@ from typing import Any, Generic, TypeVar, overload
 
 import effactor.programs._structure as structure
 from effactor._internal.quoting import quoted
+from effactor._internal.type_aliases import unaliased
 from effactor._internal.typevars import E2, E3, E4, E5, F2, A, B, E, F
 from effactor.programs._program import Catch, Program
 
@@ -83,6 +84,7 @@ def catch(*errors: type[Any]) -> Catching[Any]:
         raise TypeError(
             "catch: expected at least one failure class, as in catch(NotFound)(handler)(program)"
         )
+    errors = tuple(map(unaliased, errors))
     for error in errors:
         if not isinstance(error, type):  # pyright: ignore[reportUnnecessaryIsInstance]
             raise TypeError(

@@ -12,6 +12,7 @@ from typing import Any, Generic, Never, Protocol, Self, TypeIs, TypeVar, overloa
 
 import effactor.programs._structure as structure
 from effactor._internal.quoting import outlined, quoted
+from effactor._internal.type_aliases import unaliased
 from effactor._internal.typevars import E1, E2, E3, E4, E5, F1, F2, F3, F4, F5, A, E, E_co, F, R
 from effactor.programs._operation import Operation
 from effactor.programs._program import Handle, Program
@@ -210,6 +211,7 @@ def is_effect_class(value: object) -> TypeIs[type[Effect[Any] | Operation[Any, A
 
 def effect_class(where: str, effect: object) -> type[Any]:
     """Check that *effect* is a subclass of `Effect` or `Operation`, and return it."""
+    effect = unaliased(effect)
     if not is_effect_class(effect):
         hint = ""
         if inspect.isfunction(effect):

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any, Generic, Never, Protocol, TypeIs, TypeVar
 import effactor.programs._structure as structure
 from effactor._internal.arguments import check_type
 from effactor._internal.quoting import outlined
+from effactor._internal.type_aliases import unaliased
 from effactor.programs._effects import Effect, Handling, PartialHandler, Perform
 
 if TYPE_CHECKING:
@@ -145,6 +146,7 @@ def service(service: Any, /) -> Any:
         A program that returns the implementation from the nearest matching `provide`. Its type
         contains `Needs[...]` until there is a `provide`.
     """
+    service = unaliased(service)
     check_type("service", "service", service, type, "a class")
     request: Perform[Any, Any] = Perform(Needs(service))
     return request
@@ -206,7 +208,8 @@ def _offer_of(given: tuple[Any, ...]) -> _Offer:
             f"provide: one implementation, or a class and its implementation, got {len(given)} "
             "arguments; provide several services by nesting or in handle(provide(...), ...)"
         )
-    declared, implementation = given
+    declared = unaliased(given[0])
+    implementation = given[1]
     check_type("provide", "service", declared, type, "a class")
     try:
         fits = isinstance(implementation, declared)

@@ -45,6 +45,7 @@ from typing import (
 from returns.primitives.container import BaseContainer
 
 from effactor._internal.quoting import outlined, quoted
+from effactor._internal.type_aliases import unaliased
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -213,6 +214,7 @@ def exception_classes(where: str, classes: tuple[Any, ...]) -> tuple[type[BaseEx
     """Check that *classes* is a non-empty tuple of exception classes, and return it."""
     if not classes:
         raise TypeError(f"{where}: expected at least one exception class")
+    classes = tuple(map(unaliased, classes))
     for cls in classes:
         if not (isinstance(cls, type) and issubclass(cls, BaseException)):
             advice = "; write a tuple of classes" if isinstance(cls, list | set) else ""

@@ -65,7 +65,7 @@ def result_type_of(annotation: Annotation) -> Annotation:
     position = _ANSWER_POSITIONS.get(kind)
     if position is None or position >= len(arguments):
         return Any
-    return unaliased(arguments[position])
+    return arguments[position]
 
 
 def union(kinds: tuple[Annotation, ...]) -> Annotation:
@@ -165,9 +165,17 @@ def _without_arguments(annotation: Annotation) -> Annotation:
     return origin_of(annotation) or annotation
 
 
+def unaliased_or_any(annotation: Annotation) -> Annotation:
+    """Like `unaliased`, for a check that accepts what it cannot know."""
+    try:
+        return unaliased(annotation)
+    except NameError:  # the alias names a later class, or one that only type checkers import
+        return Any
+
+
 def _runtime_type(kind: Annotation) -> Annotation:
     """Return the type that values have when the program runs, such as `dict` for a TypedDict."""
-    kind = unaliased(kind)
+    kind = unaliased_or_any(kind)
     if origin_of(kind) is typing.Annotated:
         return _runtime_type(kind.__origin__)
     if isinstance(kind, typing.NewType):

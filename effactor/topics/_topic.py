@@ -24,6 +24,7 @@ from effactor._internal.arguments import (
 from effactor._internal.input_limits import USE_A_HASH, check_key
 from effactor._internal.predicates import holds
 from effactor._internal.quoting import error_text, outlined, quoted
+from effactor._internal.type_aliases import unaliased
 from effactor.actors._annotations import message_types
 from effactor.programs._type_hints import format_type
 from effactor.schedules._kinds import exponential
@@ -263,12 +264,13 @@ def topic(
     Raises:
         ValueError: If *name* is not allowed, or *partitions* less than 1.
     """
+    declared = unaliased(type)
     if codec is None:
-        classes = tuple(message_types(f"topic {name!r}", type))
-        codec = Codec() if object in classes else Codec(type)
+        classes = tuple(message_types(f"topic {name!r}", declared))
+        codec = Codec() if object in classes else Codec(declared)
         with suppress(TypeError):  # an annotation can be unhashable
             codec = _first_equal_to(codec)
-    return Topic(name, type, key, partitions, codec, compact)
+    return Topic(name, declared, key, partitions, codec, compact)
 
 
 @lru_cache(maxsize=256)

@@ -32,6 +32,7 @@ from effactor._internal.arguments import Duration, check_data, check_type, check
 from effactor._internal.context_managers import asynccontextmanager
 from effactor._internal.lazy_annotations import annotations_of, signature
 from effactor._internal.quoting import quoted
+from effactor._internal.type_aliases import unaliased
 from effactor._internal.typevars import R, V
 from effactor.actors._errors import ActorStopped, AskFailed, HandlerFailed, MessageDropped
 from effactor.programs._call import free_call
@@ -393,11 +394,11 @@ def types_of(function: Any) -> dict[str, Any]:
         # imported only under `TYPE_CHECKING`.
         alone: Any = SimpleNamespace(__annotations__={"it": annotation})
         try:
-            hint = get_type_hints(alone, function.__globals__, _STREAMS)["it"]
+            hint = unaliased(get_type_hints(alone, function.__globals__, _STREAMS)["it"])
+            if get_origin(hint) in _STREAMS.values():
+                found["replies" if name == "return" else "events"] = unaliased(get_args(hint)[0])
         except AttributeError, NameError, TypeError:
             continue
-        if get_origin(hint) in _STREAMS.values():
-            found["replies" if name == "return" else "events"] = get_args(hint)[0]
     return found
 
 

@@ -26,6 +26,7 @@ from effactor._internal.arguments import (
 from effactor._internal.context_managers import asynccontextmanager
 from effactor._internal.module_names import name_of_script
 from effactor._internal.quoting import quoted
+from effactor._internal.type_aliases import unaliased
 from effactor._internal.typevars import R, V
 from effactor.actors._errors import ActorStopped
 from effactor.programs._forgotten import refuse_forgotten_steps
@@ -189,6 +190,8 @@ class App:
             TypeError: If there is no name, or *key_type* is something else.
             ValueError: If a name is not allowed, or *value_type* is unknown.
         """
+        key_type = unaliased(key_type)
+        value_type = unaliased(value_type)
         if key_type is not bytes:  # which only a table cannot have
             check_key_type(f"app.topic{names}", key_type)
         if not value_type:

@@ -47,9 +47,10 @@ def define_table(
     _check_windows(where, windows, on_window_close, expires)
     if default is not None or windows is not None:
         require_function(where, "default", default, "the value of a key that has none")
+    key_type = unaliased(key_type)
     check_key_type(where, key_type)
-    check_callable(where, "type", get_origin(type) or unaliased(type), "a type", optional=True)
-    value_type = type
+    value_type = unaliased(type)
+    check_callable(where, "type", get_origin(value_type) or value_type, "a type", optional=True)
     if value_type is None:
         value_type = default if isclass(default) or get_origin(default) else Any
     if name in tables.definitions:

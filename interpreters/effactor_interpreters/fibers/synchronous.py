@@ -17,6 +17,7 @@ from datetime import UTC, datetime
 from typing import Any, Final, Never, cast, overload
 
 from effactor._internal.quoting import quoted
+from effactor._internal.type_aliases import unaliased
 from effactor._internal.typevars import A
 from effactor.actors._errors import Deadlock, HandlerFailed
 from effactor.programs._again import Again, rounds_after
@@ -280,7 +281,8 @@ def run_free(
     program = require_program("run_free", "program", program)
     effects: dict[type[Any], Callable[[Any], Any]] = {}
     operations: dict[type[Any], Callable[[Any], Any]] = {}
-    for cls, function in (handlers or {}).items():
+    for key, function in (handlers or {}).items():
+        cls = unaliased(key)
         if not is_effect_class(cls):
             what = "run_free: handlers maps classes of effects to functions"
             raise TypeError(f"{what}, got the key {quoted(cls)}")

@@ -15,6 +15,7 @@ from weakref import WeakKeyDictionary
 from effactor import events
 from effactor._internal.arguments import check_callable, count
 from effactor._internal.quoting import outlined, quoted
+from effactor._internal.type_aliases import unaliased
 from effactor_interpreters.runtime.actors.configured import convert_to_configured
 from effactor_interpreters.runtime.asking.channel import Channel
 from effactor_interpreters.runtime.state.loop_checks import check_on_loop
@@ -104,6 +105,7 @@ class Events:
                 f"subscribe: listener must not be a coroutine function, got {quoted(listener)}; "
                 "iterate over events.stream() in a task of its own"
             )
+        kinds = tuple(map(unaliased, kinds))
         for kind in kinds:
             if not (isinstance(kind, type) and issubclass(kind, events.SystemEvent)):  # pyright: ignore[reportUnnecessaryIsInstance]
                 raise TypeError(
