@@ -66,6 +66,14 @@ def test_a_text_that_looks_like_another_scalar_is_written_so_that_it_stays_a_tex
     assert repr(from_yaml(to_yaml(flow, NAMES), NAMES)) == repr(flow)
 
 
+def test_each_kind_of_line_break_in_a_text_is_read_back():
+    texts = [f"é{one}{other}b" for one in "\n\r\x85\u2028\u2029" for other in ("", " ", "\n")]
+    flow = loop_with({text: text for text in texts})
+    written = to_yaml(flow, NAMES)
+    assert from_yaml(written, NAMES) == flow
+    assert written.count("é") == 2 * len(texts)
+
+
 @pytest.mark.search
 @given(st.text() | st.text("ab \n\t\x85\u2028:#'\"-?", max_size=300))
 def test_any_text_survives_as_a_key_and_as_a_value(text):

@@ -70,9 +70,22 @@ def to_yaml(flow: Flow[Any, Any], registry: Names | None = None) -> str:
     writer.sort_base_mapping_type_on_output = False
     # Never fold a line. ruamel.yaml changes the spaces of some strings when it folds them.
     writer.width = sys.maxsize
+    # Not `add_representer`, which would change the class for all users of the library.
+    writer.representer.yaml_representers = writer.representer.yaml_representers | {str: _text_node}
     text = StringIO()
     writer.dump(plain, text)
     return text.getvalue()
+
+
+def _text_node(representer: Any, text: str) -> object:
+    """Represent a string for ruamel.yaml, in double quotes if it has the character U+0085.
+
+    In single quotes, the library writes that character as a line break, and reads it as a space.
+    This can go once its `analyze_scalar` escapes it:
+    https://sourceforge.net/p/ruamel-yaml/code/ci/0.19.1/tree/emitter.py
+    """
+    style = '"' if "\x85" in text else None
+    return representer.represent_scalar("tag:yaml.org,2002:str", text, style)
 
 
 def from_json(text: str | bytes, registry: Names) -> Flow[Any, Any]:
