@@ -32,8 +32,8 @@ if TYPE_CHECKING:
     from effactor_interpreters.fibers.parallel import BranchGroup
 
 # How many turns each branch gets to come to a wait. Without a limit, a branch that never waits
-# would hold a signal back for ever.
-_MAX_TURNS: Final = 100
+# would hold a signal or a timeout back for ever.
+MAX_TURNS: Final = 100
 
 
 @final
@@ -101,7 +101,7 @@ class SignalOrder:
 
     def _release_oldest(self, _outcome: object) -> None:
         self._turns += 1
-        if self._turns >= _MAX_TURNS or not _has_ready_fiber(self._race.branches()):
+        if self._turns >= MAX_TURNS or not _has_ready_fiber(self._race.branches()):
             self._turns = 0
             while self._paused and not self._held:
                 self._paused.pop(0).resume()

@@ -25,7 +25,7 @@ from effactor_interpreters.fibers.timer_labels import TimeoutLabel
 from effactor_interpreters.runtime.state.owning_systems import call_within
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable
+    from collections.abc import Awaitable, Callable
 
     from effactor._steps.running_calls import RunningCall
     from effactor.programs._operation import Operation
@@ -46,19 +46,27 @@ class TaskCall:
     operation: Operation[Any, Any]
     task: asyncio.Future[Any]
     _call: RunningCall | None
-    _is_cancelled: bool = False
+    is_ending: bool = False  # whether we have cancelled the task
     _log_timer: TimerHandle | None = None
 
     def _cancel_wait(self) -> bool:
         """Cancel the task. The fiber resumes when the task has ended."""
-        if not self._is_cancelled:
-            self._is_cancelled = True
+        if not self.is_ending:
+            self.is_ending = True
             if self._call is not None:
                 self._call.is_cancelled = True
             what = TimeoutLabel(f"time limit of a cancelled {self.describe()}")
             self._log_timer = self._fiber.owner.call_later(_LONG_WAIT, self._log_long_wait, what)
             self.task.cancel()
         return False
+
+    @property
+    def has_result(self) -> bool:
+        """Whether the task, or the thread that it waits for, has ended. See `EndingWait`."""
+        return self.task.done() or (self._call is not None and self._call.has_thread_ended)
+
+    def after_end(self, callback: Callable[[], object]) -> None:
+        self.task.add_done_callback(lambda _: callback())
 
     def ended(self, task: asyncio.Future[Any]) -> None:
         """Resume the fiber with the outcome of the task."""
@@ -70,7 +78,7 @@ class TaskCall:
         if task.cancelled() or task.exception() is not None:
             keep_key(fiber)
         if task.cancelled():
-            if self._is_cancelled:
+            if self.is_ending:
                 fiber.resume_as(Interrupted())
             else:  # the task was cancelled from outside the program
                 fiber.resume_died(CancelledError())

@@ -25,6 +25,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.fibers.timer_handle import TimerHandle
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.runs import Sender
+    from effactor_interpreters.runtime.state.thread_turn import ThreadTurn
     from effactor_interpreters.runtime.turns.turn import Waiter
 
 
@@ -248,6 +249,18 @@ class FiberWait:
         self.target.system.world.on_ask_cancelled(self.target)
         return True
 
+    @property
+    def has_result(self) -> bool:
+        """Whether the handler has ended in a thread. See `EndingWait`."""
+        return returned_thread(self, self.target) is not None
+
+    def after_end(self, callback: Callable[[], object]) -> None:
+        turn = returned_thread(self, self.target)
+        if turn is None:
+            when_settled(self, callback)
+        else:
+            turn.after_end(callback)
+
     def edge(self) -> WaitEdge | None:
         """Return `self` if this is a pending ask without a timeout, for deadlock detection."""
         if self.timer is not None or self.fiber is None:
@@ -316,6 +329,14 @@ def note_worker(reply: Reply, worker: Cell, *, is_handling: bool = True) -> None
     if isinstance(asked, (Wait, FiberWait, Future)):
         cast("WaitEdge", asked).worker = worker if is_handling else None
         worker.system.settled_ask_count += 1  # the cached ends of chains are out of date
+
+
+def returned_thread(reply: Reply, target: Cell) -> ThreadTurn | None:
+    """Return the turn in whose thread the handler of an ask has ended, unless the loop knows it."""
+    cell: Cell = getattr(reply, "worker", None) or target
+    extras = cell.extras_if_made
+    turn = None if extras is None else extras.thread_turn
+    return turn if turn is not None and turn.has_returned_for(reply) else None
 
 
 def settle(reply: Reply | None, value: object = None) -> None:

@@ -54,7 +54,7 @@ from typing import TYPE_CHECKING, Any, Final, final, override
 from effactor.actors._message import PLAIN_REPLY_TYPES
 from effactor_interpreters.runtime.state.envelope import MessageEnvelope, attributed_to_message
 from effactor_interpreters.runtime.state.handler_outcomes import is_work
-from effactor_interpreters.runtime.state.replies import settle
+from effactor_interpreters.runtime.state.replies import Reply, settle
 from effactor_interpreters.runtime.state.thread_turn import ThreadRequest, ThreadTurn
 
 if TYPE_CHECKING:
@@ -131,7 +131,7 @@ class ThreadRun(ThreadTurn):
         self._is_open = True
         self._has_collected_all = False
         self._held_back: object = None  # the first item from the event loop's current step
-        self._waits_for_loop = False  # the event loop has yet to finish the last message
+        self._to_finish: MessageEnvelope | None = None  # what the event loop has yet to finish
         self._is_asleep = False
         self._wake_ups: SimpleQueue[None] = SimpleQueue()
         if len(items) > 1:
@@ -184,8 +184,21 @@ class ThreadRun(ThreadTurn):
 
     def _finish_on_loop(self, envelope: MessageEnvelope, answer: object) -> None:
         _finish(envelope, answer)
-        self._waits_for_loop = False
+        self._to_finish = None
         self._wake_thread()
+
+    @override
+    def has_returned_for(self, reply: Reply) -> bool:
+        envelope = self._to_finish
+        return (envelope is not None and envelope.reply is reply) or super().has_returned_for(reply)
+
+    @override
+    def after_end(self, callback: Callable[[], object]) -> None:
+        with self._lock:  # the thread has then passed `_finish_on_loop` to the event loop
+            if self._to_finish is None:
+                super().after_end(callback)
+            else:
+                self.cell.system.loop.call_soon(callback)
 
     def close(self) -> None:
         """Let the thread take and finish no further message, and other threads append none."""
@@ -279,7 +292,7 @@ class ThreadRun(ThreadTurn):
 
     def _may_take_first(self) -> bool:
         items = self._items
-        return bool(items) and items[0] is not self._held_back and not self._waits_for_loop
+        return bool(items) and items[0] is not self._held_back and self._to_finish is None
 
     def _try_finish(self, envelope: MessageEnvelope, answer: object) -> bool:
         """Finish the current message. Return False if it must be handed back."""
@@ -293,7 +306,7 @@ class ThreadRun(ThreadTurn):
                 _finish(envelope, answer)
             else:
                 # The event loop finishes the message before it sees the run end.
-                self._waits_for_loop = True
+                self._to_finish = envelope
                 finish = partial(self._finish_on_loop, envelope, answer)
                 with suppress(RuntimeError):  # the loop is closed, so nobody waits any more
                     self._world.from_thread("a reply", finish)

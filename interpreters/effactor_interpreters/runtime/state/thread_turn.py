@@ -112,6 +112,7 @@ class ThreadTurn:
         self._wake_up: Reply | None = None
         self._has_returned = False
         self._is_over = False
+        self._after_end: list[Callable[[], object]] = []
 
     # ------------------------------------------------------------ in the thread
 
@@ -242,6 +243,17 @@ class ThreadTurn:
         """Give the actor the context variables that the finished thread has set."""
         self._of_actor.give_back(self._variables, self._initial_variables)
 
+    def has_returned_for(self, reply: Reply) -> bool:
+        """Return whether the handler that will settle *reply* has ended in its thread."""
+        driver = self.cell.driver
+        is_in_envelope = self.envelope is not None and self.envelope.reply is reply
+        is_handled = is_in_envelope or (driver is not None and driver.reply is reply)
+        return is_handled and self.future.done()
+
+    def after_end(self, callback: Callable[[], object]) -> None:
+        """Call *callback* after the step in which the actor gets the handler's outcome."""
+        self._after_end.append(callback)
+
     def end(self) -> None:
         """Refuse further work, and wake the thread if it still waits."""
         self._is_over = True
@@ -249,6 +261,8 @@ class ThreadTurn:
         answer = self._answer
         if answer is not None and not answer.done():
             answer.set_exception(self._too_late())
+        for callback in self._after_end:
+            self.cell.system.loop.call_soon(callback)
 
     def _too_late(self) -> ActorStopped:
         reason = "has stopped without waiting for this thread, which can no longer act for it"

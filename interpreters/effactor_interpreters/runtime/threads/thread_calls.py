@@ -26,6 +26,7 @@ from inspect import isawaitable, iscoroutine
 from typing import TYPE_CHECKING, Final, final, override
 
 from effactor._internal.quoting import error_text, quoted
+from effactor._steps.running_calls import current_call
 from effactor._steps.scopes import current_scope
 from effactor.programs._exits import Died, Succeeded
 from effactor.programs._names import name_of_function
@@ -162,9 +163,17 @@ def _outcome_of(name: str, function: Callable[[], object], world: World) -> _Out
     except BaseException as error:
         return Died(_convert_system_exit(name, error))
     finally:
+        _note_end_of_thread()
         # Let a web framework clean up this thread. Look up the framework's hooks
         # after the call, because *function* itself may have initialized the framework.
         world.step_hooks().after_thread_call()
+
+
+def _note_end_of_thread() -> None:
+    """Keep a timeout from taking the call's result, which the event loop has yet to receive."""
+    call = current_call.get()
+    if call is not None:
+        call.has_thread_ended = True
 
 
 def _convert_system_exit(name: str, error: BaseException) -> BaseException:
@@ -187,6 +196,8 @@ def exit_as_error(function: Callable[..., object], /, *args: object, **kwargs: o
         return function(*args, **kwargs)
     except SystemExit as error:
         raise _convert_system_exit(name_of_function(function), error) from None
+    finally:
+        _note_end_of_thread()
 
 
 async def _wait_ignoring_cancellations(future: asyncio.Future[_Outcome]) -> None:

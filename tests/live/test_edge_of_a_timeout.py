@@ -1,0 +1,317 @@
+"""A timeout never takes the result of a step that has already ended.
+
+Steps take items and locks while the event loop is blocked across their deadlines. The oracle is
+that each step delivers what it has taken by then, and that no other step delivers anything.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import queue
+import random
+import time
+from functools import partial
+
+import pytest
+from effort import sample, seeds
+from waiting import TIMEOUT, block_until
+from worlds import Live
+
+from effactor import (
+    Actor,
+    AskTimeout,
+    FailedWith,
+    Succeeded,
+    Timeout,
+    actormethod,
+    bracket,
+    free_ask,
+    free_call,
+    free_sleep,
+    free_thread,
+    gather,
+    program,
+    pure,
+    race,
+)
+from effactor.interpreters import explore
+from effactor.programs import never, scoped
+from effactor_interpreters.fibers import timeouts
+
+DEADLINE = 1000  # seconds of a fake clock
+
+
+class Taker(Actor):
+    @actormethod
+    async def take(self, slot: Slot) -> str:
+        return await slot.items.get()
+
+
+class BlockingTaker(Actor, dispatcher="thread"):
+    @actormethod
+    def take(self, slot: Slot) -> str:
+        return slot.take_in_thread()
+
+    @actormethod
+    def ping(self) -> None:
+        pass
+
+
+class Slot:
+    """The source of one step. If it *is_fed*, it gets its item while the loop is blocked."""
+
+    def __init__(self, *, is_fed):
+        self.is_fed = is_fed
+        self.items = asyncio.Queue()
+        self.lock = asyncio.Lock()
+        self.items_of_thread = queue.SimpleQueue()
+        self.has_thread = False
+        self.has_thread_begun = False
+        self.is_delivered = False
+
+    def take_in_thread(self):
+        self.has_thread_begun = True
+        return self.items_of_thread.get(timeout=TIMEOUT)
+
+    def deliver(self, _item):
+        self.is_delivered = True
+
+    def feed(self):
+        if not self.has_thread:
+            self.items.put_nowait("item")
+            if self.lock.locked():
+                self.lock.release()
+            return
+        callbacks = asyncio.get_running_loop()._ready
+        before = len(callbacks)
+        self.items_of_thread.put("item")
+        block_until(lambda: len(callbacks) > before, "the thread has reported its end")
+
+
+async def call(system, slot):
+    return free_call(slot.items.get)
+
+
+async def lock(system, slot):
+    await slot.lock.acquire()
+    acquire = free_call(slot.lock.acquire).timeout(DEADLINE)
+    return bracket(acquire, pure, lambda _: free_call(slot.lock.release))
+
+
+async def ask(system, slot):
+    return free_ask(await system.spawn(Taker), Taker.take(slot))
+
+
+async def ephemeral_ask(system, slot):
+    return free_ask(Taker, Taker.take(slot))
+
+
+async def thread(system, slot):
+    slot.has_thread = True
+    return free_thread(slot.take_in_thread)
+
+
+async def to_thread(system, slot):
+    slot.has_thread = True
+    return free_call(asyncio.to_thread, slot.take_in_thread)
+
+
+async def blocking_ask(system, slot, timeout=None):
+    slot.has_thread = True
+    return free_ask(await system.spawn(BlockingTaker), BlockingTaker.take(slot), timeout=timeout)
+
+
+async def blocking_ask_with_its_own_timeout(system, slot):
+    return await blocking_ask(system, slot, DEADLINE)
+
+
+async def ask_of_a_busy_thread(system, slot):
+    slot.has_thread = True
+    ref = await system.spawn(BlockingTaker)
+    ref.tell_nowait(BlockingTaker.ping())  # with two messages, the thread takes them by itself
+    return free_ask(ref, BlockingTaker.take(slot))
+
+
+ON_THE_LOOP = [call, lock, ask, ephemeral_ask]
+IN_THREADS = [
+    thread,
+    to_thread,
+    blocking_ask,
+    blocking_ask_with_its_own_timeout,
+    ask_of_a_busy_thread,
+]
+STEPS = [*ON_THE_LOOP, *IN_THREADS]
+
+SURROUNDINGS = {
+    "nothing": lambda inner: inner,
+    "a timeout": lambda inner: inner.timeout(DEADLINE),
+    "a later timeout": lambda inner: inner.timeout(100 * DEADLINE),
+    "a gather": lambda inner: gather([inner, pure(None)]),
+    "a fork": lambda inner: inner.fork().bind(lambda fork: fork.join()),
+    "a scope": lambda inner: scoped(inner.fork().bind(lambda fork: fork.join())),
+    "a cleanup": lambda inner: inner.ensure(free_call(list)),
+    "a race with never": lambda inner: race(inner, never()),
+    "further branches": lambda inner: inner.then(gather([pure(1), free_call(list).timeout(1)])),
+}
+
+
+def when_threads_have_begun(slots, callback):
+    """Call *callback* before the deadline. Until then, keep the fake clock from jumping."""
+    loop = asyncio.get_running_loop()
+    if all(slot.has_thread_begun for slot in slots if slot.has_thread):
+        loop.call_later(DEADLINE / 2, callback)
+    else:
+        time.sleep(0)
+        loop.call_soon(when_threads_have_begun, slots, callback)
+
+
+async def outcome_after_a_block(system, workflow, slots):
+    """Run *workflow*. Before its deadline, block the loop, feed *slots*, and pass the deadline."""
+    loop = asyncio.get_running_loop()
+
+    def block():
+        for slot in slots:
+            if slot.is_fed:
+                slot.feed()
+        loop._now += 2 * DEADLINE
+
+    when_threads_have_begun(slots, block)
+    return await system.run_free(workflow.exit())
+
+
+async def try_step(system, step, surround=lambda inner: inner):
+    slot = Slot(is_fed=True)
+    workflow = surround(await step(system, slot)).timeout(DEADLINE)
+    return await outcome_after_a_block(system, workflow, [slot])
+
+
+@pytest.mark.parametrize("step", STEPS)
+def test_the_result_of_an_ended_step_survives_its_timeout(step):
+    assert Live().run(partial(try_step, step=step)) in [Succeeded("item"), Succeeded(True)]
+
+
+@pytest.mark.parametrize("step", IN_THREADS)
+def test_a_thread_may_end_in_the_very_turn_of_the_loop_that_handles_its_timeout(step):
+    async def body(system):
+        loop = asyncio.get_running_loop()
+        slot = Slot(is_fed=True)
+        workflow = (await step(system, slot)).timeout(DEADLINE)
+
+        def pass_deadline():
+            loop._now += 2 * DEADLINE
+            loop.call_soon(slot.feed)  # it runs just before the timers
+
+        when_threads_have_begun([slot], pass_deadline)
+        return await system.run_free(workflow)
+
+    assert Live().run(body) == "item"
+
+
+@pytest.mark.parametrize("step", [call, thread, ask])
+def test_the_winner_of_a_race_keeps_its_result_while_the_loser_is_cancelled(step):
+    def surround(inner):
+        return race(inner, free_call(asyncio.Event().wait))
+
+    assert Live().run(partial(try_step, step=step, surround=surround)) == Succeeded("item")
+
+
+def test_a_program_that_waits_again_is_interrupted_there():
+    seen = []
+
+    def surround(inner):
+        return inner.map(seen.append).then(free_sleep(1)).map(seen.append)
+
+    outcome = Live().run(partial(try_step, step=call, surround=surround))
+    assert seen == ["item"]
+    assert type(outcome.error) is Timeout
+
+
+@pytest.mark.parametrize("iteration", [pure(None), pure(None).timeout(1)])
+def test_a_program_that_never_waits_again_is_interrupted(iteration):
+    @program
+    def spin():
+        while True:
+            yield from iteration
+
+    outcome = Live().run(partial(try_step, step=call, surround=lambda inner: inner.then(spin())))
+    assert type(outcome.error) is Timeout
+
+
+def test_a_step_that_ends_one_turn_of_the_loop_later_is_cancelled():
+    async def take_late(slot):
+        await slot.items.get()
+        await asyncio.sleep(0)
+
+    async def step(system, slot):
+        return free_call(take_late, slot)
+
+    assert type(Live().run(partial(try_step, step=step)).error) is Timeout
+
+
+@pytest.mark.parametrize("is_fed", [True, False])
+def test_a_plain_ask_times_out_only_if_its_thread_still_runs(is_fed):
+    async def body(system):
+        slot = Slot(is_fed=is_fed)
+        slot.has_thread = True
+        ref = await system.spawn(BlockingTaker)
+        asking = free_call(ref.ask, BlockingTaker.take(slot), timeout=DEADLINE).refine(AskTimeout)
+        outcome = await outcome_after_a_block(system, asking, [slot])
+        slot.items_of_thread.put("late")
+        return outcome
+
+    assert type(Live().run(body)) is (Succeeded if is_fed else FailedWith)
+
+
+async def random_workflow(system, draw, slots, depth):
+    if depth and draw.random() < 0.5:
+        parts = [await random_workflow(system, draw, slots, depth - 1) for _ in range(2)]
+        workflow = gather([part.attempt() for part in parts])
+    else:
+        slot = Slot(is_fed=draw.random() < 0.7)
+        slots.append(slot)
+        # A timeout would wait for ever for a thread without an item.
+        step = draw.choice(STEPS if slot.is_fed else ON_THE_LOOP)
+        workflow = (await step(system, slot)).map(slot.deliver)
+    for surround in draw.choices(list(SURROUNDINGS.values()), k=draw.randrange(3)):
+        workflow = surround(workflow)
+    return workflow
+
+
+async def check_random_workflow(system, seed):
+    slots = []
+    workflow = await random_workflow(system, random.Random(seed), slots, depth=3)
+    outcome = await outcome_after_a_block(system, workflow.timeout(DEADLINE), slots)
+    fed = [slot.is_fed for slot in slots]
+    assert [slot.is_delivered for slot in slots] == fed, seed
+    assert not any(slot.lock.locked() for slot in slots if slot.is_fed), seed
+    assert isinstance(outcome, Succeeded) or not all(fed), seed
+    for slot in slots:
+        slot.items.put_nowait("late")  # lets the handlers end
+
+
+@pytest.mark.search
+def test_each_step_delivers_what_it_has_taken_by_its_deadline():
+    for seed in seeds(sample(gate=60, campaign=400)):
+        Live().run(partial(check_random_workflow, seed=seed))
+
+
+def take_at_the_deadline(sim):
+    taken = []
+
+    async def take():
+        await asyncio.sleep(DEADLINE)
+        taken.append("item")
+        return "item"
+
+    outcome = sim.run(gather([free_call(take)]).timeout(DEADLINE).exit())
+    assert isinstance(outcome, Succeeded) == bool(taken)
+
+
+def test_no_order_of_the_simulator_loses_a_result():
+    assert explore(take_at_the_deadline, strategy="exhaustive").ok
+
+
+@pytest.mark.search
+def test_the_simulator_lets_a_timeout_expire_between_a_step_and_its_program(monkeypatch):
+    monkeypatch.setattr(timeouts, "has_ended_step", lambda _: False)
+    assert not explore(take_at_the_deadline, strategy="exhaustive").ok
