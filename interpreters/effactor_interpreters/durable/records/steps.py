@@ -49,6 +49,8 @@ class DurableStep(NamedTuple):
             a Temporal activity, which starts no children.
         encoded: On Temporal, *operation* as it is sent to a worker. It is empty after a replay.
         format: The format of the run, whose rules hold for the step.
+        has_other_digest: Whether the arguments had another digest when the step began, so that its
+            checkpoints may get new keys. See `machine/former_arguments.py`.
     """
 
     position: str
@@ -61,6 +63,7 @@ class DurableStep(NamedTuple):
     secret: str = ""
     encoded: str = ""
     format: int = START_FORMAT
+    has_other_digest: bool = False
 
     @override
     def __repr__(self) -> str:

@@ -615,6 +615,7 @@ class Decider:
             step.attempt,
             is_performable=lack is None,
             rejected_results=step.rejected_results,
+            has_other_digest=step.has_other_digest,
         )
         if isinstance(step.operation, TakePermit):
             order = order._replace(ticket=step.key)

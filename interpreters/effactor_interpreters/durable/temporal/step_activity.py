@@ -296,6 +296,7 @@ class StepActivity:
             attempt,
             rejected_results,
             format=format_in_label(label),
+            has_other_digest=label.get("has_other_digest", False),
         )
 
 

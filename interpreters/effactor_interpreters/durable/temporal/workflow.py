@@ -284,6 +284,7 @@ class RunWorkflow:
             trace=order.trace,
             attempt=order.attempt,
             rejected_results=order.rejected_results,
+            has_other_digest=order.has_other_digest,
             is_performable=order.is_performable,
             losses=order.losses,
             unstorable_at=order.unstorable_at,
