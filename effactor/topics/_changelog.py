@@ -4,7 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
-from typing import NamedTuple, TypeAlias, final
+from typing import Final, NamedTuple, TypeAlias, final
+
+DETAILS_FOLLOW: Final = b"\0"
+"""In an entry, this byte stands between the JSON of a value and its details (see `_details`).
+
+No JSON has it. On Kafka the details are a header, so that the record's value stays plain JSON.
+"""
 
 
 @final

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import typing
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
@@ -17,15 +18,21 @@ from types import NoneType, UnionType
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar, final, override
 from uuid import UUID
 
+from typing_extensions import is_typeddict
+
 from effactor._internal.arguments import import_optional
 from effactor._internal.declared import declared_fields
 from effactor._internal.module_names import module_of
 from effactor._internal.quoting import quoted
 from effactor._internal.sizes import why_too_large
+from effactor._internal.standard_types import FROZENDICT, is_sentinel
+from effactor._internal.type_aliases import unaliased
 from effactor._internal.typevars import T
-from effactor.programs._type_hints import format_type, unaliased
+from effactor.programs._type_hints import format_type
+from effactor.topics._details import Changed, Comparison, with_details, written
 from effactor.topics._errors import Undecodable, Unencodable
-from effactor.topics._reasons import decoding_error, explain_codec_error, why_changed
+from effactor.topics._metadata import DETAILS
+from effactor.topics._reasons import NO_SENTINELS, decoding_error, explain_change, explain_codec_error
 from effactor.topics._renames import NO_RENAMES, Renames
 
 if TYPE_CHECKING:
@@ -37,6 +44,7 @@ Plain = TypeVar("Plain")
 
 # Faust names the class of a model in this field of its JSON: `"__faust": {"ns": "shop.Order"}`.
 _FAUST_FIELD: Final = "__faust"
+_CONTAINERS: Final = (list, tuple, dict, set, frozenset, FROZENDICT)
 
 
 class Encoded(NamedTuple):
@@ -46,7 +54,8 @@ class Encoded(NamedTuple):
         type_name: The name of its type. It is empty if another program has written the message,
             which then has the type of its topic.
         data: The message in JSON. Without a name, text and bytes are as they are.
-        headers: The names and values of the headers that its sender has given it.
+        headers: The names and values of the headers that its sender has given it. The header
+            `effactor-details` has what the JSON does not show, such as which fields were set.
     """
 
     type_name: str
@@ -57,6 +66,29 @@ class Encoded(NamedTuple):
     def _is_tombstone(self) -> bool:
         """Whether the message is None, which on Kafka is a record without a value."""
         return self.type_name == TOMBSTONE.type_name and self.data == TOMBSTONE.data
+
+    @property
+    def _details(self) -> bytes:
+        """What the JSON does not show of the message (see `_details`); b"" for nothing."""
+        for name, content in self.headers:
+            if name == DETAILS and type(content) is bytes:
+                return content
+        return b""
+
+    @property
+    def _other_headers(self) -> Sequence[tuple[str, Any]]:
+        """The headers without the details, which belong to the value."""
+        return self.headers and [header for header in self.headers if header[0] != DETAILS]
+
+    def _with_headers(self, headers: Sequence[tuple[str, Any]]) -> Encoded:
+        """Return the message with the *headers* of its sender, in addition to its details."""
+        details = [header for header in self.headers if header[0] == DETAILS]
+        return Encoded(self.type_name, self.data, [*headers, *details])
+
+
+def encoded_from(type_name: str, data: bytes, details: bytes) -> Encoded:
+    """Return an encoded message that has its *details*, if there are any, as a header."""
+    return Encoded(type_name, data, ((DETAILS, details),) if details else ())
 
 
 TOMBSTONE: Final = Encoded("NoneType", b"null")
@@ -117,6 +149,12 @@ class _Form(NamedTuple):
         """The class of the messages: `list` for `list[Price]`."""
         return typing.get_origin(self.type) or self.type
 
+    def may_describe(self, cls: type[Any]) -> bool:
+        """Return whether this type is no class of its own, and its values can be of *cls*."""
+        if is_typeddict(self.cls):
+            return cls is dict
+        return self.cls.__module__ == "collections.abc" and issubclass(cls, self.cls)
+
     def format(self, formats: Formats) -> JsonFormat:
         """Return the functions that write and read this type's JSON."""
         if self.encode is None or self.decode is None:
@@ -131,8 +169,8 @@ class Codec:
 
     The page "Values that can be stored or sent" lists the types that need no code. For other types
     use `with_`. Every codec supports str, bytes, int, float, bool, None, list, dict, tuple,
-    datetime, date, time, timedelta, UUID and Decimal. A codec that declares `list[Price]` supports
-    no other lists.
+    frozendict, datetime, date, time, timedelta, UUID and Decimal. A codec that declares
+    `list[Price]` supports no other lists.
 
     Encoding needs the extra `json`, which installs msgspec.
     """
@@ -245,7 +283,7 @@ class Codec:
             return []
 
     def encode(self, message: object) -> Encoded:
-        """Encode a message as JSON, and check that decoding returns an equal message.
+        """Encode a message as JSON, and check that decoding returns the same message.
 
         Raises:
             Unencodable: If this is impossible. The error names the part of the message and the
@@ -261,10 +299,25 @@ class Codec:
                 return message
             if isinstance(message, self._open_bases):
                 return self._extended_by(type(message))._encode(message, max_bytes)
+            if is_sentinel(message):
+                raise Unencodable(message, NO_SENTINELS)
             hint = self._hint or f"; write Codec({type(message).__name__})"
             raise Unencodable(message, f"its type is not declared{hint}")
-        data, _ = self._round_trip(form.name, message, max_bytes)
-        return Encoded(form.name, data)
+        try:
+            return self._encode_as(form.name, message, max_bytes)
+        except Unencodable:
+            # A message of a `TypedDict` or a `Sequence[Price]` is a plain dict or list.
+            names = [other.name for other in self._forms if other.may_describe(type(message))]
+            if not names:
+                raise
+        for name in names[:-1]:
+            with suppress(Unencodable):
+                return self._encode_as(name, message, max_bytes)
+        return self._encode_as(names[-1], message, max_bytes)
+
+    def _encode_as(self, name: str, message: object, max_bytes: int | None) -> Encoded:
+        data, details, _ = self._round_trip(name, message, self._comparison, max_bytes)
+        return encoded_from(name, data, details) if details else Encoded(name, data)
 
     def _writes_as(self, name: str, message: object, data: bytes) -> bool:
         """Return whether the first encoder of the type *name* writes *message* as *data*.
@@ -280,10 +333,13 @@ class Codec:
         self,
         name: str,
         message: object,
+        comparison: Comparison,
         max_bytes: int | None = None,
         decoded: Mapping[bytes, object] | None = None,
-    ) -> tuple[bytes, Any]:
-        """Encode *message* as the type *name*. Return its JSON, and the copy decoded from that.
+    ) -> tuple[bytes, bytes, Any]:
+        """Encode *message* as the type *name*. Return its JSON, its details, and a decoded copy.
+
+        The details are not applied to that copy.
 
         *decoded* has unchanged copies by their JSON, which we then need not decode again.
         """
@@ -306,9 +362,11 @@ class Codec:
                 if data is None:
                     data = write(message)
                 copy = decoded[data] if decoded and data in decoded else read(data)
-                reason = why_changed(message, copy)
-                if not reason:
-                    return data, copy
+                try:
+                    details = comparison.details_of(message, copy)
+                    return data, written(details) if details else b"", copy
+                except Changed as change:
+                    reason = explain_change(message, copy, change)
             except MemoryError, Unencodable:
                 # Pass these errors on unchanged. An `Unencodable` comes from a nested `encode` call
                 # for the value inside a `TopicEnvelope`, and already describes the problem.
@@ -355,6 +413,8 @@ class Codec:
             message = json_format.read(encoded.data)
             if not name and message.__class__ is dict and _FAUST_FIELD in message:
                 return self._as_named_by_faust(message, encoded.data)
+            if encoded.headers and (details := encoded._details):
+                return with_details(message, details, self._renames)
         except MemoryError:  # not the message's fault, so do not report it as undecodable
             raise
         except Exception as error:
@@ -374,7 +434,11 @@ class Codec:
             if named_class is not None and issubclass(named_class, (cls, TopicEnvelope)):
                 return encoded
         form = self._forms_by_class.get(cls)
-        return encoded if form is None else Encoded(form.name, encoded.data)
+        return encoded if form is None else Encoded(form.name, encoded.data, encoded.headers)
+
+    @cached_property
+    def _comparison(self) -> Comparison:
+        return Comparison(self._conversions, checks_attributes=True)
 
     @cached_property
     def _classes(self) -> dict[str, Any]:
@@ -423,7 +487,7 @@ class Codec:
             form.cls: Conversion(form.name, form.encode, form.decode)
             for form in self._forms
             # Skip containers: functions registered for `list[Price]` must not apply to all lists.
-            if form.encode and form.decode and form.cls not in (list, tuple, dict, set, frozenset)
+            if form.encode and form.decode and form.cls not in _CONTAINERS
         }
 
     @cached_property
@@ -569,4 +633,7 @@ def _forms_of(given: Any) -> Iterator[_Form]:
 # decode with hash collisions.
 _BUILT_IN: Final = (str, bytes, int, float, bool, NoneType, list, dict, tuple)
 _STANDARD: Final = (datetime, date, time, timedelta, UUID, Decimal)
-_UNDECLARED: Final = tuple(form for cls in _BUILT_IN + _STANDARD for form in _forms_of(cls))
+_NEWER: Final = (FROZENDICT,) if FROZENDICT else ()
+_UNDECLARED: Final = tuple(
+    form for cls in (*_BUILT_IN, *_STANDARD, *_NEWER) for form in _forms_of(cls)
+)

@@ -20,6 +20,8 @@ Headers: TypeAlias = Mapping[str, bytes | str | None] | Sequence[tuple[str, byte
 EFFACTOR_PREFIX: Final = "effactor-"
 # The header in which a forwarded event carries its offsets in earlier topics.
 ROUTE: Final = "effactor-route"
+# The header with what the JSON of a message does not show: see `_details`.
+DETAILS: Final = "effactor-details"
 REPLY_TO: Final = "Faust-Ag-ReplyTo"
 CORRELATION_ID: Final = "Faust-Ag-CorrelationId"
 

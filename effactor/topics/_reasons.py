@@ -4,15 +4,21 @@ from __future__ import annotations
 
 import json
 import re
-from datetime import datetime
+from collections import deque
+from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias
 
+from effactor._internal.declared import declared_fields
 from effactor._internal.fields import fields, hidden_names_of
 from effactor._internal.quoting import class_of, error_text, one_line, outlined, quoted, text_of
 from effactor.topics._errors import Undecodable
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
+
+    from effactor.topics._details import Changed
+
+NO_SENTINELS: Final = "a sentinel has no JSON; use None, or a member of an enum"
 
 _MAX_DEPTH: Final = 50
 _STEP: Final = re.compile(r"\.(\w+)|\[(\d+)\]")
@@ -123,16 +129,12 @@ def _path_to_failure(message: object, encode: Callable[[Any], object]) -> Path:
     return path
 
 
-def why_changed(message: object, arrived: object) -> str:
-    """Describe how *arrived*, the decoded copy of *message*, differs. Return "" if it is equal."""
-    if _is_equal(message, arrived):
-        return ""
-    path = _first_difference(message, arrived)
-    if path is None:
-        return ""
-    sent = _locate(message, path)
-    received = _locate(arrived, path)
-    return f"{sent.location or 'it'} is {sent.value}, and would arrive as {received.value}"
+def explain_change(message: object, arrived: object, change: Changed) -> str:
+    """Describe how *arrived*, the decoded copy of *message*, differs from it."""
+    sent = _locate(message, change.path)
+    received = _locate(arrived, change.path)
+    text = f"{sent.location or 'it'} is {sent.value}, and would arrive as {received.value}"
+    return f"{text}; {change.way_out}" if change.way_out else text
 
 
 def _fails(function: Callable[[Any], object], value: object) -> bool:
@@ -144,53 +146,16 @@ def _fails(function: Callable[[Any], object], value: object) -> bool:
 
 
 def _parts(value: Any) -> dict[object, object]:
-    """Return the fields of an object, or the items of a container."""
+    """Return the fields of an object, also those that `==` ignores, or the items of a container."""
+    cls = class_of(value)
     named_values = fields(value)
     if named_values is not None:
-        return dict(named_values)
-    cls = class_of(value)
-    if issubclass(cls, list | tuple):
+        ignored = [each.name for each in declared_fields(cls) or () if not each.is_compared]
+        return dict([*named_values, *((name, getattr(value, name, None)) for name in ignored)])
+    if issubclass(cls, list | tuple | deque):
         items: list[object] = list(value)
         return dict(enumerate(items))
-    return dict(value) if issubclass(cls, dict) else {}
-
-
-def _first_difference(one: object, other: object) -> Path | None:
-    """Return the path to the first difference between two values, for which `==` is false.
-
-    Return None if they have the same content nevertheless.
-    """
-    if isinstance(one, datetime) and isinstance(other, datetime):
-        # Compare the ISO strings. In the hour that repeats when daylight saving time ends, `==` is
-        # always false between different time zones, even for the same instant.
-        return None if one.isoformat() == other.isoformat() else []
-    parts = _parts(one)
-    others = _parts(other)
-    if type(one) is not type(other) or parts.keys() != others.keys():
-        return []
-    from effactor._internal.canonical import (
-        canonical,  # imported late, because it is slow to load and rarely needed
-    )
-
-    # Compare canonical text forms, because `==` is false for two NaNs, and for copies of an object
-    # without `__eq__`.
-    if not parts and canonical(one) != canonical(other):
-        return []
-    for step, part in parts.items():
-        if _is_equal(part, others[step]):
-            continue
-        path = _first_difference(part, others[step])
-        if path is not None:
-            return [step, *path]
-    return None
-
-
-def _is_equal(one: object, other: object) -> bool:
-    try:
-        return bool(one == other)
-    except Exception:
-        # For example, comparing NumPy arrays gives an array, which has no truth value.
-        return False
+    return dict(value) if issubclass(cls, Mapping) else {}
 
 
 def _locate(message: object, path: Path) -> _Located:
@@ -206,9 +171,11 @@ def _locate(message: object, path: Path) -> _Located:
         if step not in parts:  # this happens if a field has a different name in JSON
             break
         if fields(part) is None:
-            location += f"[{outlined(step, 50)}]"
+            location += "[...]" if is_hidden else f"[{outlined(step, 50)}]"
         else:
-            if step in hidden_names_of(class_of(part)):
+            cls = class_of(part)
+            hidden = [each.name for each in declared_fields(cls) or () if each.is_hidden]
+            if step in hidden or step in hidden_names_of(cls):
                 is_hidden = True
             location += f".{step}"
         part = parts[step]

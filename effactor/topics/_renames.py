@@ -173,6 +173,13 @@ class FieldChanges:
                 first = self.first_names.get(entry.former, entry.former)
                 self.first_names.setdefault(entry.change, first)
 
+    def present_name(self, name: str) -> str:
+        """Return the name that a former field has after its renames. Any other name stays."""
+        for entry in self.entries:
+            if entry.former == name and isinstance(entry.change, str):
+                name = entry.change
+        return name
+
     def _is_target(self, name: object, index: int) -> bool:
         """Return whether the entry at *index* may give a value to the field *name*."""
         later = self.entries[index + 1 :]

@@ -39,7 +39,7 @@ from effactor.stream_agents._tables.ticks import TickMember, TickMessage
 from effactor.stream_agents._tables.values import ValueCodec
 from effactor.stream_agents._windows.watermarks import advance_watermarks
 from effactor.streams._event_fields import as_datetime
-from effactor.topics._codecs import Encoded
+from effactor.topics._codecs import Encoded, encoded_from
 from effactor.topics._errors import Undecodable
 from effactor.topics._topic import topic as named_topic
 from effactor_interpreters.runtime.interface.losses import Loss
@@ -151,7 +151,8 @@ class _Side:
             type_name = SERDE + consumer.position.batch.topic
             return JoinEvent(self.name, time, type_name, consumer.decoder.data.decode("latin-1"))
         encoded = self._codec.encode(value)
-        return JoinEvent(self.name, time, encoded.type_name, encoded.data.decode())
+        details = encoded._details.decode()
+        return JoinEvent(self.name, time, encoded.type_name, encoded.data.decode(), details=details)
 
     def decode(self, kept: KeptEvent) -> object:
         """Decode the value of a stored event. Each call returns a new object.
@@ -165,7 +166,8 @@ class _Side:
         if topic._has_serde and event.type.startswith(SERDE):
             data = event.value.encode("latin-1")
             return topic._deserialized(data, event.type.removeprefix(SERDE), kept.metadata)
-        return self._codec.decode(Encoded(event.type, event.value.encode()))
+        encoded = encoded_from(event.type, event.value.encode(), event.details.encode())
+        return self._codec.decode(encoded)
 
 
 def _without_ask(consumer: EventConsumer, item: object) -> object:
@@ -379,7 +381,7 @@ class DurableJoin:
             return
         for event, key, metadata in kept_events:
             encoded = self.consumer.topic.parts[0]._encode(event)
-            yield TickMessage(encoded._replace(headers=metadata.headers), key, metadata.timestamp)
+            yield TickMessage(encoded._with_headers(metadata.headers), key, metadata.timestamp)
 
 
 def _is_unpaired(position: Position) -> bool:

@@ -73,6 +73,7 @@ class JoinEvent:
             followed by the topic's name.
         value: The value as JSON. With a `Serde`, the original bytes, decoded as Latin-1.
         entry: The event's key in the store if it expired without a partner, otherwise "".
+        details: What the JSON does not show of the value; "" for nothing.
     """
 
     topic: str
@@ -80,6 +81,7 @@ class JoinEvent:
     type: str
     value: str
     entry: str = ""
+    details: str = ""
 
 
 class KeptEvent(NamedTuple):
@@ -191,11 +193,12 @@ class JoinStore(EventTimeStore):
         name = _EntryName.parse(key)
         data = self.entries[key]
         try:
-            type_name, value, timestamp, header_texts, *_of_later_releases = json.loads(data[1:])
+            type_name, value, timestamp, header_texts, *optional = json.loads(data[1:])
+            details, *_of_later_releases = optional or [""]
             headers = [(header, _bytes_of(text)) for header, text in header_texts]
         except (TypeError, ValueError) as error:
             raise Undecodable("JSON", data, f"{self.table.where}: {error_text(error)}") from None
-        event = JoinEvent(self._topics[name.side], name.time, type_name, value, key)
+        event = JoinEvent(self._topics[name.side], name.time, type_name, value, key, details)
         event_key = table_key(name.key_text, None) if name.key_text else None
         return KeptEvent(event, event_key, MessageMetadata(timestamp, headers))
 
@@ -224,6 +227,8 @@ class JoinStore(EventTimeStore):
                 draft.assign(partner, _PAIRED + data[1:])
         headers = [(header, _text_of(data)) for header, data in metadata.headers]
         fields = [event.type, event.value, metadata.timestamp, headers]
+        if event.details:
+            fields.append(event.details)
         name = _EntryName(event.time, side, batch.offset_of(index), key_text)
         draft.assign(
             name.text(), (_PAIRED if partners else _UNPAIRED) + json.dumps(fields).encode()

@@ -6,6 +6,7 @@ told why.
 
 from __future__ import annotations
 
+import json
 from typing import TYPE_CHECKING, Any, Final, TypeAlias, cast, final
 
 from effactor._internal.quoting import outlined
@@ -29,6 +30,22 @@ Deserialize: TypeAlias = "Callable[[bytes | None, str, MessageMetadata], Any]"
 SKIPPED: Final = object()
 """Returned in place of an event that must not be passed to the agent's function."""
 
+AMBIGUOUS_TEXT: Final = (
+    "with value_type=str, its quotes may belong to the text or to JSON; write "
+    'value_type="json" if the topic has JSON, as in Faust, or value_type="text"'
+)
+
+
+def is_json_string(value: object) -> bool:
+    """Return whether *value* is a text that could also be read as a string in JSON."""
+    if type(value) is not str or not value[:1] == '"' == value[-1:]:
+        return False
+    try:
+        json.loads(value)
+    except ValueError:
+        return False
+    return True
+
 
 @final
 class EventDecoder:
@@ -38,7 +55,7 @@ class EventDecoder:
         deserialize: The topic's `_deserialized` method if the topic has a `Serde`, otherwise None.
         system: The app's actor system.
         asks: Records the events whose senders await a reply. None if this reader never replies.
-        warns_of_quotes: Whether to warn of the first text that looks like a string in JSON.
+        refuses_quotes: Whether a text that is also a string in JSON is undecodable.
 
     Attributes:
         data: The raw bytes of the last event's value, if the topic has a `Serde`.
@@ -50,13 +67,13 @@ class EventDecoder:
         system: Services,
         asks: OpenAsks | None,
         *,
-        warns_of_quotes: bool,
+        refuses_quotes: bool,
     ) -> None:
         self.data: bytes | None = None
         self._deserialize = deserialize
         self._system = system
         self._asks = asks
-        self._warns_of_quotes = warns_of_quotes
+        self._refuses_quotes = refuses_quotes
 
     def decode(self, member: ConsumerMember, batch: Batch, index: int, number: int = 0) -> Any:
         """Decode the event at *index* in *batch*. Return its value, or `SKIPPED` if it has none.
@@ -67,20 +84,11 @@ class EventDecoder:
             RegistryUnavailable: If a schema registry fails.
         """
         for value in member.decoded(batch, index):
-            if type(value) is TopicEnvelope or self._deserialize is not None:
+            is_quoted = self._refuses_quotes and type(value) is str and value[:1] == '"'
+            if is_quoted or type(value) is TopicEnvelope or self._deserialize is not None:
                 return self._decode_and_unwrap(value, Position(member, batch, index), number)
-            if self._warns_of_quotes and type(value) is str and value[:1] == '"' == value[-1]:
-                self._warn_of_quotes(batch.topic)
             return value
         return SKIPPED
-
-    def _warn_of_quotes(self, topic: str) -> None:
-        self._warns_of_quotes = False
-        self._system.log.warning(
-            "topic %r has value_type=str, so a value has arrived with its quotes; write "
-            'value_type="json" if its producer sends JSON, as Faust does, or value_type="text"',
-            topic,
-        )
 
     def _decode_and_unwrap(self, message: Any, position: Position, number: int) -> Any:
         member, batch, index = position
@@ -101,6 +109,8 @@ class EventDecoder:
                 # `Topic`.
                 topic = cast("Topic[Any]", member.rules.topics)
                 message = self._system.groups.decode(topic, message)
+            if self._refuses_quotes and is_json_string(message):
+                raise Undecodable("", message.encode(), AMBIGUOUS_TEXT)
             if self._deserialize is None:
                 return message
             self.data = message

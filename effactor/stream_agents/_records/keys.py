@@ -8,8 +8,10 @@ from inspect import isclass
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, get_origin
 
 from effactor._internal.arguments import import_optional
+from effactor._internal.attributes import caches_hash
 from effactor._internal.fields import names_of
 from effactor._internal.quoting import class_of, outlined, quoted
+from effactor.topics._codecs import Codec, Encoded
 
 if TYPE_CHECKING:
     from effactor.topics._topic import Key
@@ -109,7 +111,7 @@ def key_from(text: str, key_type: Any) -> Any:
 
     Without a *key_type*, JSON arrays become tuples.
     """
-    key = _decoder(key_type or Any).decode(text)
+    key = _decoder(key_type or Any)(text)
     return key if key_type else _tuples(key)
 
 
@@ -174,7 +176,10 @@ def _model(cls: Any, plain: Any) -> Any:
 
 @cache
 def _decoder(key_type: Any) -> Any:
-    return _json().Decoder(key_type, dec_hook=_model)
+    codec = Codec(list[key_type])
+    if any(map(caches_hash, codec._classes_in(key_type))):  # msgspec would not create the cache
+        return lambda text: codec.decode(Encoded("list", f"[{text}]".encode()))[0]
+    return _json().Decoder(key_type, dec_hook=_model).decode
 
 
 def _json() -> Any:

@@ -30,7 +30,7 @@ from uuid import uuid4
 
 from effactor._internal.quoting import error_text, quoted
 from effactor.actors._errors import ActorStopped, AskTimeout
-from effactor.topics._codecs import ENVELOPE_NAME, Codec, Encoded, TopicEnvelope
+from effactor.topics._codecs import ENVELOPE_NAME, Codec, Encoded, TopicEnvelope, encoded_from
 from effactor.topics._errors import Undecodable, Unencodable
 from effactor.topics._topic import Key, Topic, is_reply_topic
 from effactor_interpreters.runtime.interface.losses import Loss
@@ -66,6 +66,7 @@ def _envelope_to_json(codec: Codec, envelope: TopicEnvelope) -> dict[str, object
         "error": None if envelope.error is None else error_text(envelope.error),
         "dropped": envelope.dropped,
         "asked_group": envelope.asked_group,
+        "details": encoded._details.decode(),
     }
 
 
@@ -74,8 +75,9 @@ def _envelope_from_json(fields: dict[str, object]) -> TopicEnvelope:
     if not isinstance(type_name, str):
         raise TypeError("type must be a string")
     error = fields.get("error")
+    details = _optional_text(fields, "details").encode()
     return TopicEnvelope(
-        Encoded(type_name, json.dumps(fields["value"]).encode()),
+        encoded_from(type_name, json.dumps(fields["value"]).encode(), details),
         correlation_id=_optional_text(fields, "correlation_id"),
         reply_to=_optional_text(fields, "reply_to"),
         error=None if error is None else RuntimeError(error),

@@ -15,7 +15,7 @@ from effactor._internal.quoting import outlined
 from effactor.programs._program import Pure
 from effactor.programs._structure import slotted
 from effactor.programs._type_hints import format_type
-from effactor.stream_agents._records.decoding import SKIPPED, EventDecoder
+from effactor.stream_agents._records.decoding import AMBIGUOUS_TEXT, SKIPPED, EventDecoder, is_json_string
 from effactor.stream_agents._records.keys import ANY_BYTES, event_key_from, is_key_type, key_text
 from effactor.stream_agents._records.models import Record
 from effactor.stream_agents._records.outgoing import (
@@ -31,7 +31,7 @@ from effactor.streams._running import Running, nothing_to_acknowledge
 from effactor.streams._sources import AwaitSource
 from effactor.streams._stream import Stream
 from effactor.topics._codecs import Codec, TopicEnvelope
-from effactor.topics._errors import Undecodable
+from effactor.topics._errors import Undecodable, Unencodable
 from effactor.topics._metadata import (
     NO_METADATA,
     Headers,
@@ -116,8 +116,6 @@ class AppTopic(Generic[V]):
         self.topics: Final = names
         self._value_type: Final[Any] = _type_of_values(where, value_type)
         self._key_type: Any = key_type
-        # For Faust, `value_type=str` means strings in JSON. The name "text" leaves no such doubt.
-        self._may_warn_of_quotes = value_type is str and value_serializer is None
         self._where = f"topic {names[0]!r}"
         self._value_format = FieldFormat.of(value_serializer, "value")
         self._key_format = FieldFormat.of(key_serializer, "key")
@@ -134,6 +132,9 @@ class AppTopic(Generic[V]):
             codec = Codec(self._value_type)
         self.codec: Codec = codec._including(app.codec)
         self._typed = topic(names[0], self._value_type, codec=self.codec)
+        # For Faust, `value_type=str` means strings in JSON. The name "text" leaves no such doubt.
+        is_text = self._typed._only is str and value_serializer is None
+        self._refuses_quotes = is_text and value_type != "text"
 
         stored: Any = self._value_type if value_serializer is None else bytes
         self.plain: Final[Topic[Any]] = replace(self._typed, type=stored)
@@ -188,7 +189,7 @@ class AppTopic(Generic[V]):
             serde = None if self._value_format is None else self._value_format.serde
             target = AppTopic[Any](self.app, (name,), self._value_type, partitions, None, serde)
             target._subject_topic = self._subject_topic or self.name
-            target._may_warn_of_quotes = False
+            target._refuses_quotes = False
         target.serve(self.codec)
         target._derive_from(self.name)
         target._is_undivided &= self._is_undivided
@@ -199,7 +200,7 @@ class AppTopic(Generic[V]):
     def _decoder(self, system: Services, asks: OpenAsks | None) -> EventDecoder:
         """Create a decoder for this topic's events. Each reader needs its own decoder."""
         deserialize = self._deserialized if self._has_serde else None
-        return EventDecoder(deserialize, system, asks, warns_of_quotes=self._may_warn_of_quotes)
+        return EventDecoder(deserialize, system, asks, refuses_quotes=self._refuses_quotes)
 
     def _send_reply(self, name: str, reply: TopicEnvelope) -> Task[None] | None:
         """Publish *reply* to the reply topic *name*, using this topic's codec."""
@@ -344,6 +345,8 @@ class AppTopic(Generic[V]):
             value = self._value_format.serialize(self.name, value, headers)
         elif type(value) in (bytes, bool) and not self.parts[0].source:
             self._check_for_other_programs(value)
+        elif self._refuses_quotes and is_json_string(value):
+            raise Unencodable(value, f"{self._where}: {AMBIGUOUS_TEXT}")
         broker_key: Key | None
         if key is None:
             broker_key = None
@@ -390,7 +393,8 @@ class AppTopic(Generic[V]):
             ValueError: If there is no such partition. In memory, it must also be one
                 of those that `app.topic` declares. Also if the timestamp is before 1970 or has no
                 time zone, or the name of a header is reserved.
-            Unencodable: If the message cannot be encoded, or does not fit its schema.
+            Unencodable: If the message cannot be encoded, or does not fit its schema. Also for a
+                text in the quotes of JSON, if the topic has `value_type=str`.
             ConnectionError: If the topic has a `Serde` whose schema registry is unavailable.
         """
         metadata = checked_metadata(self._where, timestamp, headers)

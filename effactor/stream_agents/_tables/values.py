@@ -1,4 +1,8 @@
-"""`ValueCodec`: encodes table values as plain JSON, and checks that no data would be lost."""
+"""`ValueCodec`: encodes table values as plain JSON, and checks that no data would be lost.
+
+If a value has details that JSON does not show, they follow its JSON after `DETAILS_FOLLOW`. The
+other modules of tables treat both together as the JSON of the value.
+"""
 
 from __future__ import annotations
 
@@ -17,9 +21,10 @@ from effactor.stream_agents._tables.lost_attributes import (
     lost_in_class,
     lost_in_value,
 )
-from effactor.topics._codecs import Codec, Encoded
+from effactor.topics._changelog import DETAILS_FOLLOW
+from effactor.topics._codecs import Codec, encoded_from
+from effactor.topics._details import Comparison, with_details
 from effactor.topics._errors import Undecodable, Unencodable
-from effactor.topics._reasons import why_changed
 
 if TYPE_CHECKING:
     from effactor.topics._json.former_fields import FormerKeys
@@ -68,6 +73,7 @@ class ValueCodec:
         # us support any type annotation.
         self._declared = Codec(list[accepted])._with_hint(hint)
         self._codec = self._declared
+        self._comparison = Comparison((), checks_attributes=False)
         self._type = value_type
         self._has_registered_parts = False
         self._has_searched_value = False
@@ -80,6 +86,8 @@ class ValueCodec:
             TypeError: If a dataclass in the values has a public attribute that is not a field.
         """
         self._codec = self._declared._including(registered)
+        # `lost_attributes` has the rules for a table, in which a private attribute is a cache.
+        self._comparison = Comparison(self._codec._conversions, checks_attributes=False)
         if self._class is int:  # return early, so that a table of counters does not import msgspec
             return
         self._former_keys = self._codec._former_keys_in(self._type)
@@ -104,8 +112,9 @@ class ValueCodec:
             before = self.decode(old)
             after = self.decode(new)
             # Use both comparisons. A custom `__getstate__` can hide a change from pickle, and a
-            # custom `__eq__` can hide it from `why_changed`.
-            return _pickled(before) == _pickled(after) and not why_changed(before, after)
+            # custom `__eq__` can hide it from the comparison, which raises for a change.
+            is_pickled_alike = _pickled(before) == _pickled(after)
+            return is_pickled_alike and not self._comparison.details_of(before, after)
         except Exception:
             # The user's classes may raise anything. Assume a change, because storing the value
             # again is harmless.
@@ -128,10 +137,15 @@ class ValueCodec:
         """
         decoded = None if spare is None else {b"[%b]" % spare[0]: [spare[1]]}
         try:
-            data, (copy,) = self._codec._round_trip("list", [value], None, decoded)
+            data, details, copies = self._codec._round_trip(
+                "list", [value], self._comparison, None, decoded
+            )
         except Unencodable as error:
             raise Unencodable(value, f"{self._where}: {error.reason}") from error
-        return data[1:-1], copy
+        if not details:
+            return data[1:-1], copies[0]
+        [copy] = with_details(copies, details, self._codec._renames)
+        return data[1:-1] + DETAILS_FOLLOW + details, copy
 
     def writes_as(self, value: Any, data: bytes) -> bool:
         """Return whether *value*, just decoded from *data*, is known to have that JSON again."""
@@ -191,8 +205,9 @@ class ValueCodec:
         """
         if self._class is int and data.isdigit():
             return int(data)
+        plain, _, details = data.partition(DETAILS_FOLLOW)
         try:
-            values = self._codec.decode(Encoded("list", b"[%b]" % data))
+            values = self._codec.decode(encoded_from("list", b"[%b]" % plain, details))
         except Undecodable as error:
             raise self._undecodable(data, error.reason) from None
         if len(values) != 1:
@@ -216,7 +231,7 @@ class ValueCodec:
             return
         if known == data:
             return
-        field = _lost_field(json.loads(data), json.loads(known), self._former_keys)
+        field = _lost_field(_parsed(data), _parsed(known), self._former_keys)
         if field is not None:
             raise self._undecodable(data, f"its class has no field {field!r}, which would be lost")
 
@@ -243,6 +258,11 @@ def _pickled(value: object) -> bytes:
     buffer = BytesIO()
     _ComparingPickler(buffer).dump(value)
     return buffer.getvalue()
+
+
+def _parsed(data: bytes) -> Any:
+    plain, _, _ = data.partition(DETAILS_FOLLOW)
+    return json.loads(plain)
 
 
 def _lost_field(stored: Any, known: Any, former_keys: list[FormerKeys]) -> str | None:

@@ -31,9 +31,10 @@ from typing_extensions import is_typeddict
 
 from effactor._internal.declared import declared_fields
 from effactor._internal.module_names import module_of
-from effactor._internal.standard_types import UNWRAP
+from effactor._internal.standard_types import FROZENDICT, UNWRAP
+from effactor._internal.type_aliases import unaliased
 from effactor.actors._methods import is_method_message
-from effactor.programs._type_hints import arguments_of, unaliased
+from effactor.programs._type_hints import arguments_of
 from effactor.topics._json import containers, pydantic_types, records, scalars
 from effactor.topics._json.containers import Variant
 from effactor.topics._json.former_fields import FormerKeySearch
@@ -136,6 +137,8 @@ class Formats:
             return scalars.Undeclared()
         if cls is Annotated:
             return self._annotated(annotation)
+        if unaliased(annotation) is not annotation:
+            return self._shapes.setdefault(annotation, _Alias(annotation, self.shape_of))
         if cls in (typing.Union, UnionType):
             return self._union(annotation)
         if isinstance(cls, type):
@@ -152,9 +155,6 @@ class Formats:
             return self.shape_of(annotation.__bound__ or Any)
         if isinstance(annotation, typing.NewType):
             return self.shape_of(annotation.__supertype__)
-        # A `TypeAliasType`, from either `typing` or `typing_extensions`.
-        if hasattr(origin, "__value__"):
-            return self._shapes.setdefault(annotation, _Alias(annotation, self.shape_of))
         return scalars.Unsupported(annotation, object)
 
     def _annotated(self, annotation: Any) -> Shape:
@@ -197,6 +197,8 @@ class Formats:
             return containers.Entries(Counter, self.shape_of(first), self.shape_of(int))
         if cls is defaultdict:
             return containers.EntriesWithDefault(cls, self.shape_of(first), self.shape_of(second))
+        if cls is FROZENDICT:
+            return containers.Entries(cls, self.shape_of(first), self.shape_of(second))
         if cls in _ENTRIES:
             return containers.Entries(_ENTRIES[cls], self.shape_of(first), self.shape_of(second))
         return None
@@ -249,7 +251,7 @@ class Formats:
 
 
 class _Alias(Shape):
-    """Converts a type alias such as `type Tree = int | list[Tree]`.
+    """Converts a type alias such as `type Tree = int | list[Tree]`, or a union with one.
 
     The alias is resolved on first use, because it may be recursive.
     """
@@ -277,6 +279,14 @@ class _Alias(Shape):
     @override
     def parts(self) -> Collection[Shape]:
         return (self._shape,)
+
+    @override
+    def is_known_to_msgspec(self) -> bool:
+        """Return False if the alias contains itself, other than through a class with fields.
+
+        msgspec 0.23 overflows the stack when it makes a decoder for such an alias.
+        """
+        return self not in all_shapes(self._shape, except_inside=records.WithFields)
 
 
 def _two_arguments(annotation: Any) -> tuple[Any, ...]:
@@ -317,6 +327,9 @@ def _fastest_format(annotation: Any, shape: Shape, general: JsonFormat) -> JsonF
     except TypeError:
         # Msgspec does not support this type, for example a union of two dataclasses.
         return general
+    writers = (_write_with_msgspec, *general.writers)
+    if not all(part.is_created_by_msgspec() for part in all_shapes(shape)):
+        return JsonFormat(writers, general.read, _write_if_small)
 
     def read(text: bytes) -> Any:
         try:
@@ -329,7 +342,7 @@ def _fastest_format(annotation: Any, shape: Shape, general: JsonFormat) -> JsonF
             except Exception:
                 raise error from None
 
-    return JsonFormat((_write_with_msgspec, *general.writers), read, _write_if_small)
+    return JsonFormat(writers, read, _write_if_small)
 
 
 def _write_if_small(value: Any) -> bytes | None:

@@ -9,11 +9,13 @@ from typing import TYPE_CHECKING, Any, get_args, get_origin, get_type_hints, ove
 
 import msgspec
 
+from effactor._internal.attributes import ATTRS_HASH, caches_hash
 from effactor._internal.declared import NO_DEFAULT, DeclaredField, declared_fields
 from effactor._internal.exception_parts import ExceptionParts, put_together, take_apart
 from effactor._internal.lazy_annotations import annotations_of
+from effactor._internal.type_aliases import substitute
 from effactor.actors._method_calls import SPELLING
-from effactor.programs._type_hints import arguments_of, substitute
+from effactor.programs._type_hints import arguments_of
 from effactor.topics._json.former_fields import SPELLING_KEY, FormerKeys, JsonField
 from effactor.topics._json.scalars import Undeclared
 from effactor.topics._json.shape import Data, EffactorShape, Shape, check_kind, convert_at
@@ -139,6 +141,8 @@ class Dataclass(JsonObject):
     @override
     def _create(self, values: dict[str, Any]) -> Any:
         instance = self.cls.__new__(self.cls)
+        if caches_hash(self.cls):
+            object.__setattr__(instance, ATTRS_HASH, None)
         _call_hook(instance, "__attrs_pre_init__")
         for field in self._declared():
             if field.name not in values:
@@ -149,6 +153,11 @@ class Dataclass(JsonObject):
         _call_hook(instance, "__attrs_post_init__")
         _call_hook(instance, "__post_init__")
         return instance
+
+    @override
+    def is_created_by_msgspec(self) -> bool:
+        # `hash` raises for an object that msgspec 0.23 has made, because it lacks the cache.
+        return not caches_hash(self.cls)
 
     @override
     def is_known_to_pydantic(self) -> bool:

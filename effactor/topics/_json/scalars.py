@@ -16,13 +16,14 @@ from zoneinfo import ZoneInfo
 import msgspec
 
 from effactor._internal.quoting import class_of, outlined, quoted
-from effactor._internal.standard_types import WRITTEN_AS_TEXT, is_zone_name
-from effactor._internal.subclasses import BASES
+from effactor._internal.standard_types import WRITTEN_AS_TEXT, is_sentinel, is_zone_name
+from effactor._internal.subclasses import BASES, builtin_base
 from effactor.actors._addresses import INBOX_SCHEME
 from effactor.actors._ref import ActorRef
 from effactor.actors._virtual import ROOT
 from effactor.programs._type_hints import format_type
 from effactor.topics._json.shape import ALL_KINDS, Data, Shape, check_kind, kind_of, with_floats
+from effactor.topics._reasons import NO_SENTINELS
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection
@@ -77,11 +78,13 @@ class Scalar(Shape):
             value = msgspec.convert(data, Decimal)
         else:
             value = msgspec.convert(with_floats(data), self.cls)
-        # Restore the declared subclass only for these types. Other constructors, such as
-        # `datetime`'s, do not accept an instance of the base type.
+        if self._declared is self.cls:
+            return value
         if self.cls in (int, float, str, bytes, Decimal):
             return self._declared(value)
-        return value
+        # Other constructors, such as `datetime`'s, do not accept an instance of the base type.
+        base = builtin_base(self._declared)
+        return value if base is None else base.derive(self._declared, value)
 
     @override
     def kinds(self) -> Collection[type]:
@@ -121,6 +124,8 @@ class Undeclared(Shape):
 
 
 def _refuse_undeclared(value: object) -> None:
+    if is_sentinel(value):
+        raise TypeError(NO_SENTINELS)
     raise TypeError(f"its type is not declared; annotate it as {type(value).__name__}")
 
 
@@ -260,6 +265,8 @@ class Unsupported(Shape):
 
 def unsupported_type_message(annotation: Any) -> str:
     """Return the error message for a type that needs custom `encode` and `decode` functions."""
+    if is_sentinel(annotation):
+        return NO_SENTINELS
     name = format_type(annotation)
     return (
         f"{name} needs functions; write "

@@ -67,6 +67,10 @@ class Shape(ABC):
         """Return whether msgspec can convert this type. Nested types are checked separately."""
         return True
 
+    def is_created_by_msgspec(self) -> bool:
+        """Return whether msgspec makes complete objects of this type, if it knows the type."""
+        return True
+
     def is_known_to_pydantic(self) -> bool:
         """Return whether pydantic converts this type without loss, ignoring nested types."""
         return True
@@ -97,13 +101,15 @@ class WithContent(Shape):
         self._content = content
 
 
-def all_shapes(root: Shape) -> Iterator[Shape]:
+def all_shapes(root: Shape, except_inside: type[Shape] | tuple[()] = ()) -> Iterator[Shape]:
     """Yield a shape and all shapes inside it, each once. Types may be recursive."""
     seen = {root}
     waiting = [root]
     while waiting:
         shape = waiting.pop()
         yield shape
+        if isinstance(shape, except_inside):
+            continue
         new_parts = [part for part in shape.parts() if part not in seen]
         seen.update(new_parts)
         waiting += new_parts

@@ -249,7 +249,8 @@ class StreamReader:
             key = replies_key(reply.client)
             about = ("reply_to", reply.reply_to, "kind", reply.kind, "type", reply.type_name)
             kept = ("dead_letter", reply.dead_letter) if reply.dead_letter else ()
-            self._deferred.append(("XADD", key, "*", *about, "data", reply.data, *kept))
+            details = ("details", reply.details) if reply.details else ()
+            self._deferred.append(("XADD", key, "*", *about, "data", reply.data, *kept, *details))
             self._deferred.append(("EXPIRE", key, _REPLY_SECONDS))
         # Send XDEL before XACK, in case the connection breaks between them. If an entry is deleted
         # but not acknowledged, Redis cleans up by itself. An entry that is acknowledged but not

@@ -22,7 +22,7 @@ from effactor.actors._envelope import SendOptions
 from effactor.actors._errors import AskFailed
 from effactor.actors._message import declaration_of
 from effactor.programs._errors import Failed
-from effactor.topics._codecs import Codec, Encoded
+from effactor.topics._codecs import Codec, Encoded, encoded_from
 from effactor.topics._errors import Undecodable, Unencodable
 from effactor_interpreters.redis.server import Entry, Fields, StoredReply
 
@@ -52,7 +52,7 @@ class _DescribedError(TypedDict):
     line: str  # "ClassName: message"
 
 
-# An exception's argument or attribute. It is a nested exception, a `[type, JSON, text]` list for
+# An exception's argument or attribute. It is a nested exception, the list of `_write_part` for
 # other values, or None as a placeholder for the message that failed.
 _ErrorPart: TypeAlias = _DescribedError | list[str] | None
 
@@ -104,13 +104,16 @@ def write_message(envelope: MessageEnvelope, codec: Codec, reply_to: str) -> Fie
     headers = envelope.outgoing_headers()
     if headers:
         options["headers"] = json.loads(write(headers, codec).data)
-    return {
+    fields = {
         b"id": envelope.id.encode(),
         b"type": encoded.type_name.encode(),
         b"data": encoded.data,
         b"options": json.dumps(options).encode() if options else b"",
         b"reply_to": reply_to.encode(),
     }
+    if encoded.headers:
+        fields[b"details"] = encoded._details
+    return fields
 
 
 class ReadMessage(NamedTuple):
@@ -132,7 +135,8 @@ def read_message(entry: Entry, codec: Codec) -> ReadMessage:
         Undecodable: If it is malformed, or the codec does not know its type.
     """
     try:
-        encoded = Encoded(entry.text(b"type"), entry.fields[b"data"])
+        details = entry.fields.get(b"details", b"")
+        encoded = encoded_from(entry.text(b"type"), entry.fields[b"data"], details)
         stored_options = entry.fields.get(b"options")
         given: dict[str, Any] = json.loads(stored_options) if stored_options else {}
         options = SendOptions(
@@ -179,13 +183,15 @@ def _write_value(
 
 
 def _reply_to(entry: Entry, kind: str, encoded: Encoded) -> StoredReply:
-    return StoredReply(entry.text(b"reply_to"), kind, encoded.type_name, encoded.data)
+    reply_to = entry.text(b"reply_to")
+    return StoredReply(reply_to, kind, encoded.type_name, encoded.data, details=encoded._details)
 
 
 def read_value(message: object, reply: StoredReply, others: Codec) -> object:
     """Decode a handler's return value, or its failure value."""
+    encoded = encoded_from(reply.type_name, reply.data, reply.details)
     try:
-        return reply_codec(class_of(message), others).decode(Encoded(reply.type_name, reply.data))
+        return reply_codec(class_of(message), others).decode(encoded)
     except Undecodable as error:
         hint = "declare it in the message, as in Message[Reply], or in ActorSystem(codec=...)"
         raise Undecodable(reply.type_name, reply.data, f"{error.reason}; {hint}") from None
@@ -291,19 +297,19 @@ def _name(kind: type[Any]) -> str:
 
 
 def _write_part(value: object, codec: Codec) -> list[str]:
-    """Return `[type name, JSON, text]`. The first two are empty if *value* cannot be encoded."""
+    """Return `[type name, JSON, text, details]`, with only the text if *value* is unencodable."""
     text = _escape_surrogates(value) if isinstance(value, str) else quoted(value)
     try:
         encoded = codec.encode(value)
     except Unencodable:
         return ["", "", text]
-    return [encoded.type_name, encoded.data.decode(), text]
+    return [encoded.type_name, encoded.data.decode(), text, encoded._details.decode()]
 
 
 def _read_part(part: list[str], codec: Codec) -> object:
-    name, data, text, *_of_later_releases = part
+    name, data, text, details, *_of_later_releases = [*part, ""]
     try:
-        return codec.decode(Encoded(name, data.encode()))
+        return codec.decode(encoded_from(name, data.encode(), details.encode()))
     except Undecodable:
         return text
 

@@ -87,6 +87,7 @@ class RedisStreams:
                 type_name=entry.text(b"type"),
                 data=entry.fields.get(b"data", b""),
                 dead_letter=entry.fields.get(b"dead_letter", b""),
+                details=entry.fields.get(b"details", b""),
             )
             for entry in entries
         ]

@@ -51,6 +51,7 @@ class StoredReply(NamedTuple):
         kind: "result", "failure", "raised" or "refused".
         dead_letter: The entry id of the dead letter that keeps a failed ask until its sender has
             got this reply. Empty if there is none.
+        details: What the JSON in `data` does not show of the value; empty for nothing.
     """
 
     reply_to: str
@@ -58,6 +59,7 @@ class StoredReply(NamedTuple):
     type_name: str
     data: bytes
     dead_letter: bytes = b""
+    details: bytes = b""
 
     @property
     def client(self) -> str:

@@ -18,8 +18,9 @@ from dataclasses import dataclass
 from time import time
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
 
-from effactor.topics._changelog import ChangelogPage
+from effactor.topics._changelog import DETAILS_FOLLOW, ChangelogPage
 from effactor.topics._codecs import Codec
+from effactor.topics._metadata import DETAILS
 from effactor.topics._topic import Topic
 from effactor_interpreters.brokers.kafka.catalog import check_name
 from effactor_interpreters.brokers.kafka.errors import log
@@ -116,7 +117,10 @@ class Changelogs:
     ) -> ChangelogEntry:
         """Build the record for a changelog entry. Raise if Kafka would reject it."""
         encoded_key = key.encode(errors="surrogatepass")
-        record = OutgoingRecord(position.topic, data, encoded_key, {}, partition)
+        headers: dict[str, bytes | None] = {}
+        if data is not None and data.find(DETAILS_FOLLOW) >= 0:
+            data, _, headers[DETAILS] = data.partition(DETAILS_FOLLOW)
+        record = OutgoingRecord(position.topic, data, encoded_key, headers, partition)
         return ChangelogEntry(self._cluster.writer.check(record), position)
 
     async def restore(
@@ -252,5 +256,9 @@ def _entries(records: list[KafkaRecord]) -> dict[str, bytes | None]:
                 f"the record {record.topic()}/{record.partition()}/{record.offset()} has no key in "
                 "UTF-8, so another program has written this changelog; give the table a new name"
             ) from None
-        entries[key] = record.value()
+        data = record.value()
+        for name, details in record.headers() or ():
+            if name == DETAILS and data is not None:
+                data += DETAILS_FOLLOW + (details or b"")
+        entries[key] = data
     return entries

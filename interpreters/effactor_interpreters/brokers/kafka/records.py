@@ -23,6 +23,7 @@ from effactor.topics._broker import Resent, StoredDeadLetter
 from effactor.topics._codecs import TOMBSTONE, Codec, Encoded, TopicEnvelope
 from effactor.topics._metadata import (
     CORRELATION_ID,
+    DETAILS,
     EFFACTOR_PREFIX,
     NO_METADATA,
     REPLY_TO,
@@ -155,13 +156,16 @@ def write(
 
     if message is None:
         value = None
-    elif type(message) is TopicEnvelope:
-        value = _reply_value(topic, message, max_bytes)
     else:
-        encoded = topic._encode(message, max_bytes)
+        if type(message) is TopicEnvelope:
+            encoded = _encoded_reply(topic, message, max_bytes)
+        else:
+            encoded = topic._encode(message, max_bytes)
         value = encoded.data
         if encoded.type_name:
             headers[TYPE] = encoded.type_name.encode()
+        if encoded.headers and (details := encoded._details):
+            headers[DETAILS] = details
 
     key_bytes = None if key is None else str(key).encode(errors="surrogateescape")
     return OutgoingRecord(
@@ -173,7 +177,7 @@ def _encoded_headers(texts: Mapping[str, str]) -> dict[str, bytes]:
     return {name: text.encode() for name, text in texts.items() if text}
 
 
-def _reply_value(topic: Topic[Any], reply: TopicEnvelope, max_bytes: int | None) -> bytes:
+def _encoded_reply(topic: Topic[Any], reply: TopicEnvelope, max_bytes: int | None) -> Encoded:
     encoded = topic.codec._encode(reply.value, max_bytes)
     response = _FaustEnvelope(
         value=msgspec.Raw(encoded.data),
@@ -183,7 +187,7 @@ def _reply_value(topic: Topic[Any], reply: TopicEnvelope, max_bytes: int | None)
         error=None if reply.error is None else error_text(reply.error),
         dropped=reply.dropped,
     )
-    return msgspec.json.encode(response)
+    return Encoded("", msgspec.json.encode(response), encoded.headers)
 
 
 # ---------------------------------------------------------------- decoding Kafka records
@@ -243,7 +247,7 @@ def _read_message(
     foreign = [
         (name, data)
         for name, data in headers
-        if name == ROUTE or not name.startswith(EFFACTOR_PREFIX)
+        if name in (ROUTE, DETAILS) or not name.startswith(EFFACTOR_PREFIX)
     ]
     if value is None:
         encoded = TOMBSTONE._replace(headers=foreign)

@@ -25,7 +25,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, NoReturn, final, overr
 
 from effactor._internal.arguments import import_optional
 from effactor.topics._broker import RELOAD_AFTER_GAP, BrokerBackend
-from effactor.topics._codecs import Encoded
+from effactor.topics._codecs import Encoded, encoded_from
 from effactor.topics._errors import Unencodable
 from effactor.topics._metadata import NO_METADATA
 from effactor_interpreters.fibers.context.variables import context_with
@@ -59,6 +59,7 @@ class _Line(NamedTuple):
     type_name: str
     data: str
     trace_headers: dict[str, str]
+    details: str = ""
 
 
 class _Publication(NamedTuple):
@@ -179,6 +180,7 @@ class PostgresBackend(BrokerBackend):
             type_name=encoded.type_name,
             data=encoded.data.decode(errors="surrogateescape"),
             trace_headers=system.carrier.headers(),
+            details=encoded._details.decode(),
         )
         text = json.dumps(line)
         if len(text) > _MAX_LINE:
@@ -255,7 +257,8 @@ class PostgresBackend(BrokerBackend):
         else:
             sender = own.sender
             variables = own.variables
-        encoded = Encoded(line.type_name, line.data.encode(errors="surrogateescape"))
+        data = line.data.encode(errors="surrogateescape")
+        encoded = encoded_from(line.type_name, data, line.details.encode())
         context_with(variables).run(listener.receive, line.topic, encoded, line.key, sender)
 
     def on_unreachable(self, reason: str) -> None:

@@ -1,0 +1,547 @@
+"""Compares a message with its decoded copy, and keeps the *details* that its JSON does not show.
+
+`==` is too weak for that comparison: it takes a `StrEnum` for its text, and `Event[Order]` for a
+bare `Event`, and it ignores which fields of a model were set. So the sender compares part by part,
+with the classes. A difference is either a detail, or a reason to refuse the message.
+
+Details travel beside the JSON, which other programs read, and the receiver applies them to what it
+has decoded. They are JSON too, in a tree that follows the message, without the parts that need none:
+
+    a model         {"$unset": ["phone"], "$set": ["excluded_field"], "address": DETAIL}
+    other fields    {"price": DETAIL}; "default" if the field had its default, of another class
+    a sequence      [[2, null], [40, DETAIL]]: so many items in a row have that detail
+    a deque         that, or {"maxlen": 5, "items": ...} where pydantic has left out its bound
+    a set           {"'item'": DETAIL}, by the canonical text of the decoded item
+    a dict          {"keys": {...}, "values": {...}, "order": [...]}, by that text of the key
+    a number        "float>int": it is decoded as a float, and was an int
+    a time          "fold"
+
+Invariants:
+
+* A detail changes no value by `==`, and chooses no class but `int` and `bool`.
+* A detail that does not fit is ignored, because the receiver may have another version of the class.
+* A message without details is read as it was decoded. That holds for those of other programs.
+
+Rejected:
+
+* Leaving unset fields out of the JSON. Other programs expect them, and the receiver would compute
+  another value if a default has changed or comes from a factory.
+* Refusing an `int` in a field of type `float`, which type checkers allow.
+"""
+
+from __future__ import annotations
+
+import json
+from collections import deque
+from collections.abc import Callable, Collection, Container, Iterable, Mapping
+from contextlib import suppress
+from datetime import date, datetime, time, timedelta
+from decimal import Decimal
+from enum import Enum
+from functools import partial
+from itertools import chain, repeat
+from keyword import iskeyword
+from types import NoneType
+from typing import TYPE_CHECKING, Any, Final, TypeAlias, final
+
+from effactor._internal.attributes import (
+    NOT_STATE,
+    attributes_in_state,
+    has_own_method,
+    slots_of,
+    undeclared_attributes,
+)
+from effactor._internal.declared import declared_fields
+from effactor._internal.quoting import class_of
+from effactor._internal.standard_types import UNWRAP
+from effactor._internal.subclasses import BASES, as_builtin_value, builtin_base
+
+if TYPE_CHECKING:
+    from effactor.topics._renames import Renames
+
+Detail: TypeAlias = Any
+"""The details of one part of a message, as JSON data. It is false if the part needs none."""
+
+Compare: TypeAlias = Callable[[Any, Any], Detail]
+"""Returns the details of a sent part, given its decoded copy. It raises `Changed`."""
+
+_ENCODER: Final = json.JSONEncoder(separators=(",", ":"), check_circular=False)
+_UNSET: Final = "$unset"
+_SET: Final = "$set"
+_EXTRA: Final = "$extra"
+_DEFAULT: Final = "default"
+_FOLD: Final = "fold"
+_NUMBERS: Final[dict[str, type[int]]] = {
+    "float>int": int,
+    "Decimal>int": int,
+    "float>bool": bool,
+    "int>bool": bool,
+}
+# For two values of one of these classes, `==` says enough.
+_PLAIN: Final = frozenset({str, int, float, bool, NoneType, bytes, date, timedelta})
+
+# We generate a function for each class with fields, as `dataclasses` does for `==`. With a loop
+# over the fields, encoding takes about a third longer.
+_COMPARE: Final = """
+def compare(sent, arrived):
+    details = None
+    {fields}
+    {last}
+    return details
+"""
+_COMPARE_FIELD: Final = """
+    one = {sent}
+    other = {arrived}
+    cls = type(one)
+    if cls is not type(other) or cls not in PLAIN or one != other:
+        try:
+            detail = (functions[cls] if cls is type(other) else across_classes)(one, other)
+        except Changed as change:
+            detail = in_field(change, {name!r}, one, other)
+        if detail:
+            details = {{{name!r}: detail}} if details is None else details | {{{name!r}: detail}}
+"""
+
+
+class Changed(Exception):
+    """A part of a message would arrive as something else.
+
+    Attributes:
+        path: The names of fields, the indexes and the keys that lead to the part.
+        way_out: What the sender can do, or "".
+    """
+
+    def __init__(self, way_out: str = "") -> None:
+        super().__init__(way_out)
+        self.path: list[object] = []
+        self.way_out = way_out
+
+
+@final
+class Comparison:
+    """Compares the messages of one codec with their decoded copies.
+
+    Args:
+        registered: The classes whose own functions decide what is kept of them.
+        checks_attributes: Whether to refuse an attribute that is no field, and would be lost.
+    """
+
+    def __init__(self, registered: Container[type[Any]], *, checks_attributes: bool) -> None:
+        self._registered = registered
+        self._checks_attributes = checks_attributes
+        self._functions = _FunctionsByClass(self._function_for)
+
+    def details_of(self, sent: object, arrived: object) -> Detail:
+        """Return the details that turn *arrived* into *sent*, or raise `Changed`."""
+        cls = type(sent)
+        compare = self._functions[cls] if cls is type(arrived) else _across_classes
+        return compare(sent, arrived)
+
+    def _function_for(self, cls: Any) -> Compare:
+        if cls in self._registered:
+            return _whole
+        if issubclass(cls, Enum):
+            return _members
+        if hasattr(cls, "__pydantic_fields_set__"):
+            return self._for_model(cls)
+        if declared_fields(cls) is not None:
+            return self._for_fields(cls, _attribute, self._check_of_attributes(cls))
+        if issubclass(cls, list | tuple):
+            return self._sequences
+        if issubclass(cls, deque):
+            return self._deques
+        if issubclass(cls, set | frozenset):
+            return self._sets
+        if issubclass(cls, Mapping):
+            return self._mappings
+        if issubclass(cls, datetime | time):
+            return _times
+        if cls in UNWRAP:
+            return lambda sent, arrived: self.details_of(UNWRAP[cls](sent), UNWRAP[cls](arrived))
+        if self._checks_attributes and cls not in BASES and builtin_base(cls):
+            return _whole_with_attributes
+        return _whole
+
+    def _check_of_attributes(self, cls: Any) -> str:
+        """Return the statement that checks the attributes of *cls* that are not fields."""
+        names = {field.name for field in declared_fields(cls) or ()}
+        slots = slots_of(cls).keys() - NOT_STATE
+        if not self._checks_attributes or issubclass(cls, BaseException):
+            return ""
+        if slots - names:
+            return "check_attributes(sent, arrived)"
+        if cls.__dictoffset__:
+            count = 0 if issubclass(cls, tuple) else len(names - slots)
+            return f"if len(sent.__dict__) != {count}: check_attributes(sent, arrived)"
+        return ""
+
+    def _for_fields(self, cls: Any, access: Callable[[str, str], str], last: str = "") -> Compare:
+        """Generate the function for *cls*.
+
+        *access* writes the expression for a field, and *last* is a further statement.
+        """
+        defaults = {field.name: field.default for field in declared_fields(cls) or ()}
+        fields = "".join(
+            _COMPARE_FIELD.format(
+                name=name, sent=access("sent", name), arrived=access("arrived", name)
+            )
+            for name in defaults
+        )
+        names: dict[str, Any] = {
+            "PLAIN": _PLAIN,
+            "Changed": Changed,
+            "functions": self._functions,
+            "across_classes": _across_classes,
+            "in_field": partial(_in_field, defaults),
+            "check_attributes": _check_attributes,
+        }
+        source = _COMPARE.format(fields=fields, last=last)
+        exec(source, names)  # noqa: S102 - only the names of declared fields go into the source
+        compare: Compare = names["compare"]
+        return compare
+
+    def _for_model(self, cls: Any) -> Compare:
+        # We read the fields from `__dict__`, because a deprecated field warns as an attribute.
+        compare_fields = self._for_fields(cls, _item)
+
+        def compare(sent: Any, arrived: Any) -> Detail:
+            details = compare_fields(sent.__dict__, arrived.__dict__) or {}
+            were_set = sent.__pydantic_fields_set__
+            are_set = arrived.__pydantic_fields_set__
+            if were_set != are_set:
+                details[_UNSET] = sorted(are_set - were_set)
+                if not were_set <= are_set:
+                    details[_SET] = sorted(were_set - are_set)
+            if sent.__pydantic_extra__ and (
+                extra := self._mappings(sent.__pydantic_extra__, arrived.__pydantic_extra__ or {})
+            ):
+                details[_EXTRA] = extra
+            if sent.__pydantic_private__ and self._checks_attributes:
+                _check_kept(_private_state(sent), _private_state(arrived))
+            return details
+
+        return compare
+
+    def _sequences(self, sent: Any, arrived: Any) -> Detail:
+        if len(sent) != len(arrived):
+            raise Changed
+        runs: list[list[Any]] | None = None
+        covered = 0  # the number of items in `runs`
+        index = -1  # for a short list, `enumerate` or `zip` would take as long as the whole loop
+        for one in sent:
+            index += 1  # noqa: SIM113
+            other = arrived[index]
+            cls = type(one)
+            if cls is not type(other):
+                compare = _across_classes
+            elif cls in _PLAIN and one == other:
+                continue
+            else:
+                compare = self._functions[cls]
+            try:
+                detail = compare(one, other)
+            except Changed as change:
+                change.path.insert(0, index)
+                raise
+            if not detail:
+                continue
+            runs = runs or []
+            if covered < index:
+                runs.append([index - covered, None])
+            if runs and runs[-1][1] == detail:
+                runs[-1][0] += 1
+            else:
+                runs.append([1, detail])
+            covered = index + 1
+        return runs
+
+    def _deques(self, sent: deque[object], arrived: deque[object]) -> Detail:
+        runs = self._sequences(list(sent), list(arrived))
+        return runs if sent.maxlen == arrived.maxlen else {"maxlen": sent.maxlen, "items": runs}
+
+    def _sets(self, sent: Collection[object], arrived: Collection[object]) -> Detail:
+        return self._of_members(list(sent), _in_order_of(sent, arrived))
+
+    def _of_members(self, sent: list[object], arrived: list[object]) -> Detail:
+        """Compare the items of two sets, or the keys of two dicts, which are in the same order."""
+        try:
+            runs = self._sequences(sent, arrived)
+        except Changed as change:
+            change.path.clear()  # an index means nothing here
+            raise
+        return runs and _by_text(arrived, runs)
+
+    def _mappings(self, sent: Mapping[Any, object], arrived: Mapping[Any, object]) -> Detail:
+        if getattr(sent, "default_factory", None) is not getattr(arrived, "default_factory", None):
+            raise Changed("its factory would be lost, so send a dict")
+        details: dict[str, Detail] = {}
+        sent_keys = list(sent)
+        keys = list(arrived)
+        if sent_keys == keys:
+            values = list(arrived.values())
+        else:  # the JSON of a `TypedDict` may have the order of its class
+            keys = _in_order_of(sent, arrived)
+            values = [arrived[key] for key in keys]
+            details["order"] = [_text_of(key) for key in keys]
+        if of_keys := self._of_members(sent_keys, keys):
+            details["keys"] = of_keys
+        try:
+            if runs := self._sequences(list(sent.values()), values):
+                details["values"] = _by_text(keys, runs)
+        except Changed as change:
+            index: Any = change.path[0]
+            change.path[0] = sent_keys[index]
+            raise
+        return details
+
+
+class _FunctionsByClass(dict[type[Any], Compare]):
+    def __init__(self, function_for: Callable[[type[Any]], Compare]) -> None:
+        super().__init__()
+        self._function_for = function_for
+
+    def __missing__(self, cls: type[Any]) -> Compare:
+        self[cls] = self._function_for(cls)
+        return self[cls]
+
+
+def _attribute(owner: str, name: str) -> str:
+    is_name = name.isidentifier() and not iskeyword(name)
+    return f"{owner}.{name}" if is_name else f"getattr({owner}, {name!r})"
+
+
+def _item(owner: str, name: str) -> str:
+    return f"{owner}[{name!r}]"
+
+
+def _in_field(
+    defaults: Mapping[str, object], change: Changed, name: str, sent: object, arrived: object
+) -> Detail:
+    """Raise the *change* of the field *name*, unless the receiver can take the field's default.
+
+    No library converts a default to the type of its field, as in `status: str = Status.NEW`.
+    """
+    if sent is defaults[name] and _is_equal(sent, arrived):
+        return _DEFAULT
+    change.path.insert(0, name)
+    raise change
+
+
+def _across_classes(sent: object, arrived: object) -> Detail:
+    """Compare two parts whose classes differ."""
+    cls = class_of(sent)
+    name = cls.__name__
+    if not _is_equal(sent, arrived):
+        raise Changed
+    if cls in (int, bool) and (numbers := f"{type(arrived).__name__}>{name}") in _NUMBERS:
+        return numbers
+    # A subclass in C, such as a driver's `UUID`, arrives as its base class, as in a store.
+    plain = None if builtin_base(cls) else as_builtin_value(sent)
+    if plain is not None and type(plain) is type(arrived):
+        return None
+    raise Changed(f"annotate it as {name}, or convert it to {type(arrived).__name__}")
+
+
+def _whole(sent: object, arrived: object) -> None:
+    if not _has_same_content(sent, arrived):
+        raise Changed
+
+
+def _whole_with_attributes(sent: object, arrived: object) -> None:
+    _whole(sent, arrived)
+    _check_attributes(sent, arrived)
+
+
+def _members(sent: Enum, arrived: Enum) -> None:
+    # `_missing_` may make a new object in each call, and give it the name of another member.
+    if sent is not arrived and (sent.name != arrived.name or sent.value != arrived.value):
+        raise Changed("its enum does not list it, so send its value, or add it as a member")
+
+
+def _times(sent: Any, arrived: Any) -> Detail:
+    # `==` ignores the offset. In the hour that repeats when daylight saving time ends, it is also
+    # false between different zones, even for the same instant.
+    is_same = sent.tzinfo is arrived.tzinfo and sent == arrived
+    if not is_same and sent.isoformat() != arrived.isoformat():
+        raise Changed
+    return _FOLD if sent.fold != arrived.fold else None
+
+
+def _check_attributes(sent: object, arrived: object) -> None:
+    """Raise `Changed` for an attribute that is no field, unless the receiver makes it again."""
+    cls = class_of(sent)
+    names = {field.name for field in declared_fields(cls) or ()}
+    attributes = undeclared_attributes(sent, names, slots_of(cls))
+    if attributes and has_own_method(cls, "__getstate__"):
+        with suppress(Exception):  # that is how a class forbids pickle, which we do not use
+            state = attributes_in_state(sent.__getstate__(), is_model=False) or {}
+            # A cache is left out, or reset. Either way, a copy would not have its content.
+            attributes = {
+                name: content
+                for name, content in attributes.items()
+                if name in state and _has_same_content(content, state[name])
+            }
+    if attributes:
+        _check_kept(attributes, undeclared_attributes(arrived, names, slots_of(cls)))
+
+
+def _private_state(model: Any) -> Mapping[str, object]:
+    """Return the private attributes of a model, except those that its `__getstate__` leaves out."""
+    private: Mapping[str, object] = model.__pydantic_private__
+    if has_own_method(class_of(model), "__getstate__"):
+        with suppress(Exception):
+            return model.__getstate__().get("__pydantic_private__") or {}
+    return private
+
+
+def _check_kept(attributes: Mapping[str, object], arrived: Mapping[str, object]) -> None:
+    for name, content in attributes.items():
+        if name not in arrived or not _has_same_content(content, arrived[name]):
+            raise Changed(
+                f"its attribute {name!r} is not sent, so make that a field or a cached_property, "
+                "or leave it out in __getstate__"
+            )
+
+
+def _in_order_of(sent: Collection[object], arrived: Collection[object]) -> list[object]:
+    """List the items of a set or the keys of a dict, each at the position of its original."""
+    by_equality = {item: item for item in arrived}
+    if len(sent) != len(arrived):
+        raise Changed
+    if all(item in by_equality for item in sent):
+        return [by_equality[item] for item in sent]
+    by_text: dict[str, list[object]] = {}
+    for item in arrived:
+        by_text.setdefault(_text_of(item), []).append(item)
+    try:
+        return [by_text[_text_of(item)].pop() for item in sent]
+    except LookupError:
+        raise Changed from None
+
+
+def _by_text(items: Iterable[object], runs: Detail) -> dict[str, Detail]:
+    pairs = zip(items, _expanded(runs), strict=False)
+    return {_text_of(item): detail for item, detail in pairs if detail}
+
+
+def _expanded(runs: Detail) -> Iterable[Detail]:
+    return chain.from_iterable(repeat(detail, count) for count, detail in runs)
+
+
+def _text_of(value: object) -> str:
+    # Imported late, because it is slow to load and rarely needed.
+    from effactor._internal.canonical import canonical
+
+    return canonical(value)
+
+
+def _has_same_content(one: object, other: object) -> bool:
+    # Compare texts too, because `==` is false for two NaNs, and for copies without `__eq__`.
+    return _is_equal(one, other) or _text_of(one) == _text_of(other)
+
+
+def _is_equal(one: object, other: object) -> bool:
+    try:
+        return bool(one == other)
+    except Exception:
+        # For example, comparing NumPy arrays gives an array, which has no truth value.
+        return False
+
+
+def written(details: Detail) -> bytes:
+    """Return the JSON of *details*, which is ASCII."""
+    return _ENCODER.encode(details).encode()
+
+
+# ---------------------------------------------------------------- the receiver
+
+
+def with_details(message: object, details: bytes, renames: Renames) -> Any:
+    """Apply the JSON *details* to a message that has just been decoded, and return the result."""
+    return _restored(message, json.loads(details), renames)
+
+
+def _restored(value: Any, detail: Detail, renames: Renames) -> Any:
+    cls = class_of(value)
+    if cls in UNWRAP:
+        return cls(_restored(UNWRAP[cls](value), detail, renames))
+    if type(detail) is str:
+        return _restored_scalar(value, detail)
+    if type(detail) is list and cls in (list, tuple, deque):
+        details = chain(_expanded(detail), repeat(None))
+        items = [
+            _restored(item, each, renames) if each else item
+            for item, each in zip(value, details, strict=False)
+        ]
+        return deque(items, value.maxlen) if cls is deque else cls(items)
+    if type(detail) is not dict:
+        return value
+    if declared_fields(cls) is not None:
+        return _restored_fields(value, detail, renames)
+    if cls is deque:
+        return deque(_restored(value, detail.get("items"), renames), detail.get("maxlen"))
+    if cls in (set, frozenset):
+        return cls(_restored(item, detail.get(_text_of(item)), renames) for item in value)
+    if issubclass(cls, Mapping):
+        return _restored_mapping(value, detail, renames)
+    return value
+
+
+def _restored_scalar(value: Any, detail: str) -> Any:
+    if detail == _FOLD and isinstance(value, datetime | time):
+        return value.replace(fold=1)
+    if detail in _NUMBERS and detail.startswith(f"{type(value).__name__}>"):
+        # Python would compute for hours to convert `Decimal("1e999999999")`.
+        is_whole = type(value) is not Decimal or value.as_tuple().exponent == 0
+        if is_whole and (number := _NUMBERS[detail](value)) == value:
+            return number
+    return value
+
+
+def _restored_fields(value: Any, details: dict[str, Detail], renames: Renames) -> Any:
+    cls = class_of(value)
+    if renames.fields and (changes := renames.changes_of(cls)):
+        details = {
+            changes.present_name(name): (
+                list(map(changes.present_name, detail)) if name in (_UNSET, _SET) else detail
+            )
+            for name, detail in details.items()
+        }
+    is_model = hasattr(cls, "__pydantic_fields_set__")
+    if is_model and _UNSET in details:
+        value.__pydantic_fields_set__.difference_update(details[_UNSET])
+        if len(details) == 1:
+            return value
+    restored: dict[str, object] = {}
+    for field in declared_fields(cls) or ():
+        if detail := details.get(field.name):
+            part = vars(value)[field.name] if is_model else getattr(value, field.name)
+            is_default = detail == _DEFAULT and _is_equal(part, field.default)
+            restored[field.name] = field.default if is_default else _restored(part, detail, renames)
+    if is_model:
+        vars(value).update(restored)
+        value.__pydantic_fields_set__.update(vars(value).keys() & details.get(_SET, ()))
+        value.__pydantic_extra__ = _restored(value.__pydantic_extra__, details.get(_EXTRA), renames)
+    elif issubclass(cls, tuple):
+        return value._replace(**restored)
+    else:
+        for name, part in restored.items():
+            object.__setattr__(value, name, part)
+    return value
+
+
+def _restored_mapping(value: Any, details: dict[str, Detail], renames: Renames) -> Any:
+    by_text = [(_text_of(key), key, item) for key, item in value.items()]
+    positions = {text: position for position, text in enumerate(details.get("order", ()))}
+    by_text.sort(key=lambda entry: positions.get(entry[0], len(positions)))
+    of_keys = details.get("keys", {})
+    of_values = details.get("values", {})
+    entries = {
+        _restored(key, of_keys.get(text), renames): _restored(item, of_values.get(text), renames)
+        for text, key, item in by_text
+    }
+    if not isinstance(value, dict):
+        return type(value)(entries)
+    value.clear()  # in place, which keeps the factory of a `defaultdict`
+    value.update(entries)
+    return value
