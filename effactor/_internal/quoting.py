@@ -25,6 +25,7 @@ Rejected: showing values in the errors of a simulation. A program would then see
 
 from __future__ import annotations
 
+import builtins
 import re
 from collections import Counter, OrderedDict, defaultdict, deque
 from collections.abc import Callable, Generator, Iterable, Iterator, Mapping
@@ -378,7 +379,7 @@ def _shown_parts(value: Any, level: int, outer: frozenset[int]) -> Iterator[obje
         level += 1
         most = _MAX_SORTED_ITEMS if issubclass(class_of(value), set | frozenset) else _MAX_ITEMS
         parts = islice(value, most)
-        if issubclass(class_of(value), dict):
+        if issubclass(class_of(value), _MAPPINGS):
             parts = [*parts, *islice(value.values(), most)]
     else:
         parts = [content for _, content in repr_fields(value) or ()]
@@ -656,7 +657,7 @@ def _container(value: Any, room: int, level: int) -> str:
     level += 1
     brackets = "{}"
     texts: Iterable[str] = ()
-    if issubclass(cls, dict):
+    if issubclass(cls, _MAPPINGS):
         pairs = islice(value.items(), _MAX_ITEMS)
         texts = (f"{_write(key, room, level)}: {_write(item, room, level)}" for key, item in pairs)
     elif not issubclass(cls, set | frozenset):
@@ -692,6 +693,7 @@ _REPRS_WITHOUT_TEXT: Final[set[object]] = {
         *(FunctionType, BuiltinMethodType, GeneratorType, CoroutineType, AsyncGeneratorType),
     )
 }
+_MAPPINGS: Final = (dict, getattr(builtins, "frozendict", dict))  # it is new in Python 3.15
 _LITERAL_CONTAINERS: Final = (list, tuple, set, dict)
 _WRITERS_BY_CLASS: Final[dict[type[Any], Callable[[Any, int, int], str]]] = {
     **dict.fromkeys((str, bytes, bytearray), _text),
@@ -701,7 +703,8 @@ _WRITERS_BY_CLASS: Final[dict[type[Any], Callable[[Any, int, int], str]]] = {
     BuiltinMethodType: _method,
     partial: _partial,
     **dict.fromkeys(
-        (*_LITERAL_CONTAINERS, frozenset, deque, OrderedDict, defaultdict, Counter), _container
+        (*_LITERAL_CONTAINERS, *_MAPPINGS, frozenset, deque, OrderedDict, defaultdict, Counter),
+        _container,
     ),
 }
 # We look up formatters by `__repr__` method, so a subclass that inherits its repr gets the base

@@ -23,7 +23,7 @@ from typing import TYPE_CHECKING, Any, Final, Literal, TypeAlias, final
 
 from effactor._internal.declared import content_of, declared_fields, pydantic_extras
 from effactor._internal.fields import names_of
-from effactor._internal.standard_types import UNWRAP
+from effactor._internal.standard_types import FROZENDICT, UNWRAP
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Container, Iterable
@@ -154,7 +154,7 @@ def _parts_getter(cls: Any, attributes: Attributes) -> Callable[[Any], Iterable[
         return None
     if issubclass(cls, _COLLECTIONS):
         return iter
-    if issubclass(cls, dict):
+    if issubclass(cls, dict) or cls is FROZENDICT:
         return lambda entries: chain(entries, entries.values())
     if cls in UNWRAP:
         return lambda container: [content_of(container)]

@@ -148,7 +148,7 @@ class RefusedCheckpoints:
 
     def digest(self, value: object) -> str:
         """Return a hash of *value* that is the same in every process."""
-        return encoding_of(self._answer.via.system).values.digest(value)
+        return encoding_of(self._answer.via.system).values.digest(value, is_key=True)
 
     def record_name(self, name: str) -> str:
         """Return the name unchanged, as nothing is stored."""

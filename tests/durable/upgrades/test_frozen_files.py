@@ -8,8 +8,8 @@ import sys
 from typing import TYPE_CHECKING
 
 import pytest
-from releases.frozen import JOURNALS, MIGRATIONS, FrozenFiles
-from releases.versions import FORMAT_6, OLDEST, ROOT, code_of
+from releases.frozen import JOURNALS, LIST, MIGRATIONS, FrozenFiles
+from releases.versions import FORMAT_6, FORMAT_7, OLDEST, ROOT, code_of
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -37,6 +37,16 @@ def test_the_first_files_are_those_of_their_commits(
             assert (ROOT / path).read_text("utf-8") == file.read_text("utf-8"), path
     original = code_of(FORMAT_6, tmp_path_factory.getbasetemp()) / FIRST_MIGRATION
     assert (ROOT / FIRST_MIGRATION).read_text("utf-8") == original.read_text("utf-8")
+
+
+@pytest.mark.process
+def test_the_samples_and_migrations_of_format_7_are_those_of_its_commit(
+    tmp_path_factory: pytest.TempPathFactory,
+) -> None:
+    released = code_of(FORMAT_7, tmp_path_factory.getbasetemp())
+    assert FrozenFiles(released).not_frozen() == []
+    # Another test compares each file with its digest in this list.
+    assert (ROOT / LIST).read_text("utf-8").startswith((released / LIST).read_text("utf-8"))
 
 
 @pytest.fixture

@@ -16,9 +16,11 @@ VERSION: Final[str] = _PROJECT["version"]
 
 FORMAT_6: Final = "0cfd336ad"
 """The commit that defines format 6. Its samples are called "0.1.0"."""
+FORMAT_7: Final = "c4f140cba"
+"""The commit that defines format 7. Its samples are called "format-7" and "inboxes"."""
 OLDEST: Final = "d51329ad0"
 """The oldest commit whose samples we keep."""
-PREVIOUS: Final = FORMAT_6
+PREVIOUS: Final = FORMAT_7
 """The last commit before the latest change to what we store."""
 
 # In a hook of git, these would send the commands for a scratch repository to the real one.

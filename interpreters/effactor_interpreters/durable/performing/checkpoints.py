@@ -180,7 +180,7 @@ class StepCheckpoints:
 
     def digest(self, value: object) -> str:
         """Return a hash of *value* that is the same in every process."""
-        return self.values.digest(value)
+        return self.values.digest(value, is_key=True)
 
     def record_name(self, name: str) -> str:
         """Return the name under which the checkpoint or transaction *name* is stored.

@@ -22,6 +22,7 @@ Rejected:
 
 from __future__ import annotations
 
+import re
 from typing import TYPE_CHECKING, Final, override
 
 from effactor._internal.errors import EffactorError
@@ -30,6 +31,7 @@ from effactor.actors._addresses import INBOX_SCHEME
 from effactor.programs._signals import INBOX_SIGNAL
 from effactor_interpreters.durable.records.events import to_json
 from effactor_interpreters.storage.schema import this_release
+from effactor_interpreters.storage.values.class_names import GENERIC, UNLISTED
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -42,7 +44,7 @@ FIRST_FORMAT: Final = 6
 START_FORMAT: Final = 7
 """The format in which this release begins a run."""
 
-FORMAT: Final = 7
+FORMAT: Final = 8
 """The latest format that this release reads."""
 
 _FORMATS_OF_KINDS: Final[dict[str, int]] = {}
@@ -52,6 +54,11 @@ _FORMAT_OF_INBOXES: Final = 7
 # How a reaction begins the name of a wait for a message, and how a value begins an inbox's ref.
 _WAIT_FOR_MESSAGE: Final = to_json(f"signal {INBOX_SIGNAL}").removesuffix('"')
 _REF_OF_INBOX: Final = f'"$ActorRef":"{INBOX_SCHEME}'
+
+_FORMAT_OF_NEW_TAGS: Final = 8
+# How a value begins that has one of the tags of that format. The search is quickest if it
+# begins with the rarest character.
+_NEW_TAG: Final = re.compile(rf'\$(?<=\{{"\$)(?:{GENERIC}|{UNLISTED}|sentinel"|frozendict")')
 
 
 def format_of(events: Iterable[JournalEvent]) -> int:
@@ -65,7 +72,15 @@ def format_of(events: Iterable[JournalEvent]) -> int:
         is_message = INBOX_SIGNAL in event.key
         if is_message or _WAIT_FOR_MESSAGE in event.reaction or _REF_OF_INBOX in event.body:
             needed = max(needed, _FORMAT_OF_INBOXES)
+        needed = max(needed, format_of_value(event.body))
+        if "$" in event.reaction:  # it has the converted value of a signal, with escaped quotes
+            needed = max(needed, format_of_value(event.reaction.replace('\\"', '"')))
     return needed
+
+
+def format_of_value(text: str) -> int:
+    """Return the oldest format whose releases can read the stored value *text*."""
+    return _FORMAT_OF_NEW_TAGS if _NEW_TAG.search(text) else FIRST_FORMAT
 
 
 class RunTooNew(EffactorError):

@@ -159,7 +159,8 @@ def deliver(
         next_round = yield from take_secret(run, PreviousRound(), item.secret)
         assert next_round is not None
         call = start.with_secret(next_round.secret)
-        columns = (call.name, text, call.digest, now, number, formats.START_FORMAT)
+        run_format = max(formats.START_FORMAT, formats.format_of_value(item.body))
+        columns = (call.name, text, call.digest, now, number, run_format)
         yield from execute(_BEGIN_AFTER_PAUSE, run, *columns)
         yield from journal.delete([run])
         yield from journal.write_one_for_each({run: journal.start_event(call, now)})

@@ -9,7 +9,13 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from effactor_interpreters.durable.records.formats import FIRST_FORMAT, FORMAT, RunTooNew, format_of
+from effactor_interpreters.durable.records.formats import (
+    FIRST_FORMAT,
+    FORMAT,
+    RunTooNew,
+    format_of,
+    format_of_value,
+)
 from effactor_interpreters.storage.transactions import execute
 
 if TYPE_CHECKING:
@@ -42,7 +48,18 @@ def upgrade_format(run: str, events: Iterable[JournalEvent]) -> Transaction[None
 
     Call this in the transaction that stores the events.
     """
-    needed = format_of(events)
+    return _raise_format(run, format_of(events))
+
+
+def upgrade_format_for_signal(run: str, body: str) -> Transaction[None]:
+    """Keep the releases that cannot read the value of a signal away from its run.
+
+    Call this in the transaction that puts the signal into the inbox.
+    """
+    return _raise_format(run, format_of_value(str(body)))  # a damaged row may hold no text
+
+
+def _raise_format(run: str, needed: int) -> Transaction[None]:
     if needed > FIRST_FORMAT:
         sql = "UPDATE effactor_runs SET format = $2 WHERE id = $1 AND format < $2"
         yield from execute(sql, run, needed)

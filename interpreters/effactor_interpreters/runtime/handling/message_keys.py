@@ -110,7 +110,7 @@ async def check_order(subtask_id: SubtaskId, records: CheckpointRecords) -> None
 
 def digest_for(cell: Cell, value: object) -> str:
     """Hash *value*, using the codec of the actor's system."""
-    return encoding_of(cell.system).values.digest(value)
+    return encoding_of(cell.system).values.digest(value, is_key=True)
 
 
 def receiver_in_keys(receiver: Cell, actor_class: type) -> object:

@@ -6,6 +6,8 @@ object with one key, which begins with `$`:
 - a tag of `forms`, as in `{"$tuple":[1,2]}`;
 - the name of a class, as in `{"$shop.orders:Receipt":{"total":5}}`. It has the name of an enum's
   member, or the state that `objects` and `exceptions` describe;
+- the name of a generic model with its arguments, as in `{"$generic shop/Page[int]":{"total":5}}`;
+- `{"$unlisted shop/Code":["OTHER",57]}`, a member of an enum that `_missing_` has made;
 - `{"$shared":"gateway"}`, a shared object;
 - `{"$registered":[name, data, repr]}`, a value of a type that the user has registered;
 - `{"$extension":[...]}`, what a `ValueExtension` has put in the place of a value;
@@ -22,7 +24,10 @@ The modules:
 * `reading`: turns data, which may be forged, into a value
 * `refusal`: the error that names the part which cannot be written or read
 * `forms`: the builtin types that JSON lacks, such as tuples, sets, bytes and dates
-* `objects`: fields and enums as JSON; what happens when a class has gained or lost a field
+* `objects`: fields as JSON; what happens when a class has gained or lost a field
+* `own_state`: which other attributes are stored if a class has its own `__getstate__`
+* `members`: the members of enums, also combined flags and those from `_missing_`
+* `type_arguments`: the tag of a generic model such as `Page[int]`, and how it is found again
 * `layouts`: which classes can be stored, their defaults; makes an instance without its constructor
 * `models`: supports pydantic's secrets, URLs, private state and serializers
 * `class_names`: the stored name of a class, and how it is found again, also after a rename
@@ -43,8 +48,8 @@ Invariants:
 - Reading checks the type of each part before it uses the part. It looks into the dicts of loaded
   modules, and imports only public modules of effactor. The only user code that it calls is: default
   factories, `__hash__` and `__eq__` of keys, the registered `decode`, the functions in `renames=`,
-  and the validators of a field that pydantic has serialized. None of these is given a shared
-  object.
+  an enum's `_missing_`, the hooks that run when a generic class gets its arguments, and the
+  validators of a field that pydantic has serialized. None of these is given a shared object.
 - No message or display shows a hidden field, and a shared object is shown only by its name.
 
 Rejected: pickle and `__reduce__` (a file could run code); `Codec` (it needs the type of each part);

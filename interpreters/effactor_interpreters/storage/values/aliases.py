@@ -17,13 +17,15 @@ from itertools import compress
 from types import MappingProxyType, SimpleNamespace
 from typing import TYPE_CHECKING, Any, Final
 
+from effactor._internal.standard_types import FROZENDICT
 from effactor_interpreters.storage.values.snapshots import is_leaf
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+_FROZEN_CONTAINERS: Final = (tuple, frozenset, *([] if FROZENDICT is None else [FROZENDICT]))
 _CONTAINERS: Final = (
-    *(list, tuple, set, frozenset, dict, deque),
+    *(list, set, dict, deque, *_FROZEN_CONTAINERS),
     *(ChainMap, UserDict, UserList, MappingProxyType, SimpleNamespace),
 )
 _OPAQUE_PACKAGES: Final = sys.stdlib_module_names | {"effactor_interpreters"}
@@ -80,4 +82,4 @@ def _is_opaque(cls: type[object]) -> bool:
 @lru_cache(maxsize=1024)
 def _is_frozen(cls: Any) -> bool:
     is_frozen_dataclass = getattr(getattr(cls, "__dataclass_params__", None), "frozen", False)
-    return bool(is_frozen_dataclass) or issubclass(cls, tuple | frozenset)
+    return bool(is_frozen_dataclass) or issubclass(cls, _FROZEN_CONTAINERS)

@@ -14,6 +14,12 @@ The string names an `@actormethod` without its actor's class, as format 6 has st
 digest is compared, a value with such messages gets one more part after a plus sign: the hash of a
 string that names those classes. A digest without that part matches by the rest.
 
+The strings of formats 6 and 7 must stay as they are, so they leave out some things that we store:
+the arguments of a generic model, the class of a fixed zone, the name of a sentinel, and the value
+of a member from `_missing_`. For the same reason, a string that becomes a key, such as that of a
+checkpoint or of a branch, has only the class of a `frozendict`. And pydantic's serializer covers a
+field with a `frozendict`.
+
 A value of a registered type is represented by its encoding. We encode it twice, and if the results
 differ, as with encryption, the string contains only its class.
 
@@ -29,6 +35,7 @@ from __future__ import annotations
 import inspect
 import sys
 from collections import Counter, defaultdict
+from datetime import datetime, time
 from enum import Enum
 from functools import cached_property, lru_cache, partial
 from hashlib import blake2b
@@ -40,21 +47,22 @@ from effactor._internal.exception_parts import take_apart
 from effactor._internal.fields import fields, names_of
 from effactor._internal.quoting import class_of
 from effactor._internal.sizes import SHORTEST_REPEATED_TEXT
+from effactor._internal.standard_types import FROZENDICT
 from effactor._internal.subclasses import as_builtin_value
 from effactor.actors._methods import is_method_message
 from effactor.actors._run_inbox import RunInbox
 from effactor.topics._topic import Topic
 from effactor_interpreters.storage.values import models
-from effactor_interpreters.storage.values.class_names import declared_name
+from effactor_interpreters.storage.values.class_names import declared_name, origin_of
 from effactor_interpreters.storage.values.exception_classes import STORED_VALIDATION, original_of
-from effactor_interpreters.storage.values.forms import form_of
+from effactor_interpreters.storage.values.forms import form_of, simplify_clock
 from effactor_interpreters.storage.values.layouts import (
     Layout,
     constant_defaults,
     layout_of,
     other_attributes,
 )
-from effactor_interpreters.storage.values.objects import member_name
+from effactor_interpreters.storage.values.members import member_name
 from effactor_interpreters.storage.values.omitted import Omitted
 from effactor_interpreters.storage.values.vocabulary import MAX_DEPTH
 
@@ -102,6 +110,7 @@ class Digester:
         keeps_defaults: bool = False,
         names_owners: bool = False,
         rewrite: Callable[[str], str] | None = None,
+        is_key: bool = False,
     ) -> None:
         self._forget_findings()
         self.too_large: str = ""
@@ -110,6 +119,8 @@ class Digester:
         self._root: object = None
         self._keeps_defaults = keeps_defaults
         self._rewrite = rewrite
+        self._is_key = is_key
+        self._frozendict_count = 0
         self._vocabulary = vocabulary
         self._shared_names = vocabulary.shared.names_by_id
         classes = vocabulary.classes
@@ -188,6 +199,13 @@ class Digester:
         pairs = [f"tuple({self._text(key)},{self._text(item)})" for key, item in entries.items()]
         return f"{type(entries).__name__}({','.join(sorted(pairs))})"
 
+    def _frozendict(self, entries: Any) -> str:
+        self._frozendict_count += 1
+        return self._opaque(entries) if self._is_key else self._mapping(entries)
+
+    def _clock(self, value: datetime | time) -> str:
+        return f"{type(value).__name__}({self._text(simplify_clock(value, marks_pydantic=False))})"
+
     def _set(self, items: Any) -> str:
         return f"{type(items).__name__}({','.join(sorted(map(self._text, items)))})"
 
@@ -246,7 +264,7 @@ class Digester:
             class_name = self._name(cls)
             self.has_methods = True
         if not self._keeps_defaults:
-            for default in described.defaults_among(field_texts):
+            for default in described.defaults_among(field_texts, is_key=self._is_key):
                 field_texts.remove(default)
                 self.defaulted.add(f"{class_name}.{default.partition('=')[0]}")
         return f"{class_name}({','.join(sorted(field_texts))})"
@@ -254,11 +272,13 @@ class Digester:
     def _field(self, owner: object, name: str, content: object) -> str:
         """Return the string for a field, which pydantic's serializer may have to cover."""
         uncovered_before = len(self.uncovered)
+        frozendicts_before = self._frozendict_count
         text = self._text(content)
-        if len(self.uncovered) > uncovered_before:
-            serialized = models.serialized_field(owner, name)
+        if len(self.uncovered) > uncovered_before or self._frozendict_count > frozendicts_before:
+            origin = origin_of(class_of(owner))
+            serialized = models.serialized_field(owner, name, origin)
             if serialized is not None:
-                if serialized != models.serialized_field(owner, name):
+                if serialized != models.serialized_field(owner, name, origin):
                     self.varying.append(f"{type(owner).__name__}.{name}")
                     return text
                 del self.uncovered[uncovered_before:]
@@ -343,6 +363,8 @@ _DESCRIBERS: Final[dict[type[Any], Describe]] = {
     **dict.fromkeys([list, tuple], Digester._sequence),
     **dict.fromkeys([dict, Counter, defaultdict], Digester._mapping),
     **dict.fromkeys([set, frozenset], Digester._set),
+    **dict.fromkeys([datetime, time], Digester._clock),
+    **({} if FROZENDICT is None else {FROZENDICT: Digester._frozendict}),
     Omitted: Digester._placeholder,
 }
 
@@ -361,18 +383,22 @@ class _ClassWithFields:
 
     @cached_property
     def _default_texts(self) -> frozenset[str]:
-        return _default_texts(self._vocabulary, self.cls)
+        return _default_texts(self._vocabulary, self.cls, is_key=False)
 
-    def defaults_among(self, field_texts: set[str]) -> set[str]:
+    @cached_property
+    def _default_texts_in_keys(self) -> frozenset[str]:
+        return _default_texts(self._vocabulary, self.cls, is_key=True)
+
+    def defaults_among(self, field_texts: set[str], *, is_key: bool) -> set[str]:
         """Return those `name=value` strings whose value is the field's default."""
         if self._original is None:
-            return field_texts & self._default_texts
+            return field_texts & (self._default_texts_in_keys if is_key else self._default_texts)
         # A substitute does not know the defaults, but only which fields were stored as defaults.
         defaulted = self._original.defaulted
         return {text for text in field_texts if text.partition("=")[0] in defaulted}
 
 
-def _default_texts(vocabulary: Vocabulary, cls: Any) -> frozenset[str]:
+def _default_texts(vocabulary: Vocabulary, cls: Any, *, is_key: bool) -> frozenset[str]:
     """Return `name=default` strings for the fields of *cls* that have a constant default.
 
     Comparing these strings avoids calling the user's `__eq__`.
@@ -380,7 +406,7 @@ def _default_texts(vocabulary: Vocabulary, cls: Any) -> frozenset[str]:
     if declared_fields(cls) is None:
         return frozenset()
     defaults = constant_defaults(cls).items()
-    texts = {name: Digester(vocabulary).text(default) for name, default in defaults}
+    texts = {name: Digester(vocabulary, is_key=is_key).text(default) for name, default in defaults}
     return frozenset(_named_texts(vocabulary.classes.renames, cls, texts))
 
 

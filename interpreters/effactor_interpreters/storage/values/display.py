@@ -7,6 +7,7 @@ from base64 import b64decode
 from typing import TYPE_CHECKING, Any, Final
 
 from effactor._internal.quoting import class_of, printable
+from effactor_interpreters.storage.values.class_names import GENERIC, UNLISTED, names_in
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -68,7 +69,7 @@ def parts_of_data(data: Any) -> dict[str, object]:
     content = data[tag]
     if tag in {"$tuple", "$set"}:
         return parts_of_data(content)
-    if ":" not in tag or class_of(content) is not dict:
+    if not names_in(tag[1:]) or class_of(content) is not dict:
         return {}
     # Do not split up an exception, or an object with a custom repr. Its displayed text does not
     # correspond to its fields.
@@ -96,11 +97,17 @@ def _string(data: Any) -> str:
 def _tagged(tag: str, content: Any) -> str:
     if tag in _EXITS:
         return _EXITS[tag] + text_of_data(content)
+    if tag.startswith(GENERIC):
+        return _instance(names_in(tag)[0], content)
+    if tag.startswith(UNLISTED):
+        return _instance(names_in(tag)[0], content[1:])
     match tag:
         case "dict":
             return _mapping(content)
-        case "OrderedDict" | "Counter":
+        case "OrderedDict" | "Counter" | "frozendict":
             return f"{tag}({_mapping(content)})"
+        case "sentinel":
+            return _class_name(content)
         case "hidden":
             return _HIDDEN
         case "shared":

@@ -43,7 +43,12 @@ from effactor._internal.quoting import (
 )
 from effactor._internal.sizes import why_too_large
 from effactor_interpreters.storage.values import exception_classes, models
-from effactor_interpreters.storage.values.class_names import declared_name, is_always_found
+from effactor_interpreters.storage.values.class_names import (
+    declared_name,
+    is_always_found,
+    is_loaded,
+    names_in,
+)
 from effactor_interpreters.storage.values.display import text_of_data
 from effactor_interpreters.storage.values.exception_classes import (
     STORED_REPR,
@@ -383,9 +388,13 @@ def _placeholder_if_unloaded(data: object, path: str, reader: ValueReader) -> ob
     use that part, but it can still retry, or fail with the exception.
     """
     part = _object_in(data)
-    if part is None or reader.vocabulary.classes.find_if_loaded(part.class_name) is not None:
+    if part is None:
         return data
-    type_name = re.split("[:.=]", part.class_name)[-1]
+    class_name, *arguments = names_in(part.class_name)
+    has_class = reader.vocabulary.classes.find_if_loaded(class_name) is not None
+    if has_class and all(is_always_found(n) or is_loaded(n.partition(":")[0]) for n in arguments):
+        return data
+    type_name = re.split("[:.=]", class_name)[-1]
     return Omitted(Omission(path, type_name, text_of_data(data)), unloaded=part)
 
 
@@ -394,7 +403,7 @@ def _object_in(data: Any) -> UnloadedPart | None:
     if class_of(data) is not dict or len(data) != 1:
         return None
     [(tag, content)] = data.items()
-    if not tag.startswith("$") or ":" not in tag:
+    if not tag.startswith("$") or not names_in(tag[1:]):
         return None
     if class_of(content) is dict and ("!args" in content or "!exceptions" in content):
         return None

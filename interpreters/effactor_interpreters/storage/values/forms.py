@@ -22,13 +22,22 @@ from zoneinfo import ZoneInfo
 from returns.maybe import Nothing
 
 from effactor._internal.quoting import class_of, outlined
-from effactor._internal.standard_types import UNWRAP, WRITTEN_AS_TEXT, is_zone_name
+from effactor._internal.standard_types import (
+    FROZENDICT,
+    SENTINEL,
+    UNWRAP,
+    WRITTEN_AS_TEXT,
+    is_sentinel,
+    is_zone_name,
+)
 from effactor.actors._ref import ActorRef
 from effactor.programs._exits import Died, FailedWith, Interrupted, Succeeded
+from effactor_interpreters.storage.values.class_names import name_of_variable, variable_at
 from effactor_interpreters.storage.values.omitted import Omission, Omitted, OmittedError
 from effactor_interpreters.storage.values.refusal import (
     MissingClass,
     RefusedPart,
+    TooNew,
     expect,
     expect_list,
 )
@@ -134,8 +143,12 @@ def _string(text: str) -> str:
     return _bytes(text).decode(errors="surrogatepass")
 
 
-def _simplify_clock(value: datetime | time) -> object:
-    """Return an ISO string if that loses nothing, or else `[naive ISO string, zone, fold]`."""
+def simplify_clock(value: datetime | time, *, marks_pydantic: bool = True) -> object:
+    """Return an ISO string if that loses nothing, or else `[naive ISO string, zone, fold]`.
+
+    pydantic gives each time that it parses a zone of its own class. We mark that by another ISO
+    spelling, which earlier releases read too: see `_has_zone_of_pydantic`.
+    """
     zone = value.tzinfo
     if (zone is None or zone is UTC) and not value.fold:
         return value.isoformat()
@@ -146,26 +159,48 @@ def _simplify_clock(value: datetime | time) -> object:
         if offset is not None:
             zone = timezone(offset)
     text = value.isoformat()
-    parsed_zone = value.fromisoformat(text).tzinfo
-    if not value.fold and repr(parsed_zone) == repr(zone):
-        return text
-    return [value.replace(tzinfo=None).isoformat(), zone, value.fold]
+    is_enough = not value.fold and repr(value.fromisoformat(text).tzinfo) == repr(zone)
+    if not is_enough:
+        text = value.replace(tzinfo=None).isoformat()
+    if is_foreign and marks_pydantic and type(value.tzinfo) is _zone_class_of_pydantic():
+        text = text.replace("T", " ") if type(value) is datetime else f"T{text}"
+    return text if is_enough else [text, zone, value.fold]
+
+
+def _has_zone_of_pydantic(text: str) -> bool:
+    """Return whether a `datetime` has a space before its time, or a `time` begins with a T."""
+    return " " in text or text[0] == "T"
+
+
+def _zone_class_of_pydantic() -> Any:
+    return getattr(sys.modules.get("pydantic_core"), "TzInfo", None)
+
+
+def _with_zone_of_pydantic(value: datetime | time) -> object:
+    cls = _zone_class_of_pydantic()
+    offset = value.utcoffset()
+    if cls is None or offset is None:
+        return value
+    return value.replace(tzinfo=cls(offset.total_seconds()))
 
 
 def _read_clock(cls: type[datetime | time], data: object, reader: ValueReader) -> object:
     if isinstance(data, str):
-        return cls.fromisoformat(data)
+        value = cls.fromisoformat(data)
+        return _with_zone_of_pydantic(value) if _has_zone_of_pydantic(data) else value
     text, stored_zone, fold = expect_list(data, 3)
     # The time zone might be a reference to one of the user's `shared=` objects. `inside_object` is
     # the reader for attributes. It allows such references, except inside a dict key or set item.
     zone = reader.inside_object.read(stored_zone)
     if not issubclass(class_of(zone), tzinfo | NoneType):
         raise RefusedPart(f"expected a time zone, got {type(zone).__name__}")
-    local_time = cls.fromisoformat(expect(text, str))
+    local_text = expect(text, str)
+    local_time = cls.fromisoformat(local_text)
     # We need a cast, because type checkers cannot narrow `zone` from the `issubclass` check above.
     # That check avoids `isinstance`, which an object can fool by overriding `__class__`.
     checked_zone = cast("tzinfo | None", zone)
-    return local_time.replace(tzinfo=checked_zone, fold=expect(fold, int))
+    value = local_time.replace(tzinfo=checked_zone, fold=expect(fold, int))
+    return _with_zone_of_pydantic(value) if _has_zone_of_pydantic(local_text) else value
 
 
 def _read_timezone(data: object, reader: ValueReader) -> object:
@@ -200,6 +235,41 @@ def _read_omitted(data: object, reader: ValueReader) -> object:
         return Omitted(omission)
 
 
+def _since_python_3_15(cls: object, form: Form) -> Form:
+    """Return *form*, or one that only reports its tag if this Python lacks the class."""
+
+    def refuse(_data: object, _reader: ValueReader) -> object:
+        raise TooNew(f"it has a {form.tag}, which needs Python 3.15 or later; upgrade Python")
+
+    return dataclasses.replace(form, read=refuse) if cls is None else form
+
+
+def _name_of_sentinel(value: Any) -> str:
+    name = name_of_variable(value)
+    if name is None:
+        where = f"the sentinel {value.__name__} is not found in {value.__module__}"
+        raise RefusedPart(f"{where}; define it at top level")
+    return name
+
+
+def _sentinel(name: str) -> object:
+    found = variable_at(name)
+    if not is_sentinel(found):
+        raise MissingClass(
+            f"no sentinel {name} is loaded; import its module, and keep that name there"
+        )
+    return found
+
+
+SENTINEL_FORM: Final = _since_python_3_15(
+    SENTINEL, Form("sentinel", _name_of_sentinel, _from_text(_sentinel))
+)
+"""The form of each sentinel but `dataclasses.MISSING`, whose class has the form "unset"."""
+
+_FROZENDICT_FORM: Final = _since_python_3_15(
+    FROZENDICT, Form("frozendict", _pairs, _from_pairs(FROZENDICT))
+)
+
 FORMS: Final[dict[type[Any], Form]] = {
     int: Form("int", hex, _from_text(partial(int, base=16))),
     float: Form("float", repr, _from_text(float)),
@@ -213,6 +283,7 @@ FORMS: Final[dict[type[Any], Form]] = {
     set: Form("set", list, _from_keys(set)),
     frozenset: Form("frozenset", list, _from_keys(frozenset)),
     dict: Form("dict", _pairs, _read_dict),
+    **({} if FROZENDICT is None else {FROZENDICT: _FROZENDICT_FORM}),
     OrderedDict: Form("OrderedDict", _pairs, _from_pairs(OrderedDict)),
     Counter: Form("Counter", _pairs, _from_pairs(Counter)),
     defaultdict: Form("defaultdict", _simplify_defaultdict, _read_defaultdict),
@@ -220,8 +291,8 @@ FORMS: Final[dict[type[Any], Form]] = {
     range: Form(
         "range", lambda value: [value.start, value.stop, value.step], _from_numbers(range, int, 3)
     ),
-    datetime: Form("datetime", _simplify_clock, partial(_read_clock, datetime)),
-    time: Form("time", _simplify_clock, partial(_read_clock, time)),
+    datetime: Form("datetime", simplify_clock, partial(_read_clock, datetime)),
+    time: Form("time", simplify_clock, partial(_read_clock, time)),
     date: Form("date", date.isoformat, _from_text(date.fromisoformat)),
     timedelta: Form(
         "timedelta",
@@ -256,7 +327,10 @@ FORMS: Final[dict[type[Any], Form]] = {
 # `msgspec.UNSET` is not in `FORMS`, because msgspec is optional and we cannot import its type.
 _MSGSPEC_UNSET: Final = _constant("UNSET", lambda: sys.modules["msgspec"].UNSET)
 
-FORMS_BY_KEY: Final = {f"${form.tag}": form for form in (*FORMS.values(), _MSGSPEC_UNSET)}
+FORMS_BY_KEY: Final = {
+    f"${form.tag}": form
+    for form in (*FORMS.values(), _MSGSPEC_UNSET, _FROZENDICT_FORM, SENTINEL_FORM)
+}
 
 
 def form_of(cls: type[Any]) -> Form | None:

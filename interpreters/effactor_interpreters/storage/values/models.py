@@ -25,7 +25,6 @@ from typing import TYPE_CHECKING, Any, Final
 from effactor._internal.attributes import members_of
 from effactor._internal.declared import NO_DEFAULT
 from effactor._internal.quoting import class_of
-from effactor_interpreters.storage.values.class_names import origin_of
 from effactor_interpreters.storage.values.refusal import (
     RefusedPart,
     expect,
@@ -159,15 +158,15 @@ def _with_private_defaults(cls: Any, stored: dict[str, object]) -> dict[str, obj
     return private
 
 
-def serialized_field(model: Any, name: str) -> str | None:
-    """Serialize one field with pydantic. Return None if it does not survive a round trip."""
+def serialized_field(model: Any, name: str, reading_class: Any) -> str | None:
+    """Serialize one field with pydantic. Return None if *reading_class* would not get it back."""
     content = getattr(model, name)
     try:
         dumped = model.__pydantic_serializer__.to_python(
             model, mode="json", include={name}, by_alias=False, round_trip=True, warnings="error"
         )
         text = json.dumps(dumped if model.__pydantic_root_model__ else dumped[name])
-        restored = validated_field(origin_of(class_of(model)), name, text)
+        restored = validated_field(reading_class, name, text)
         is_equal = type(restored) is type(content) and bool(restored == content)
     except Exception:  # pydantic, or a user's serializer or validator, may raise anything
         return None

@@ -8,7 +8,8 @@ The first character of a key says what it holds:
 - `"?total"`: a declared field that has its constant default. Code that lacks the field ignores it,
   so a rollback can read it. It is stored all the same, so a changed default does not change it.
 - `"~total"`, also after `?`: a field that pydantic has serialized, with its repr.
-- `".name"`: another attribute, such as `__post_init__` sets.
+- `".name"`: another attribute, such as `__post_init__` sets. See `own_state` for those that a
+  class leaves out.
 - `"!repr"`: the repr, if the class has its own. Only that is shown, as it may hide any field.
 - `"!value"`: the builtin value of a subclass of `str` or the like, a URL, or a secret.
 - `"!set"`, `"!extra"` and `"!private"`: the rest of a pydantic model.
@@ -16,16 +17,16 @@ The first character of a key says what it holds:
 
 from __future__ import annotations
 
-from enum import Enum, Flag
 from types import NoneType
 from typing import TYPE_CHECKING, Any, Final
 
-from effactor._internal.attributes import can_be_attribute
+from effactor._internal.attributes import can_be_attribute, members_of
 from effactor._internal.declared import NO_DEFAULT
-from effactor._internal.quoting import quoted
+from effactor._internal.quoting import class_of, quoted
 from effactor.topics._renames import key_of_field
 from effactor_interpreters.storage.values import models
-from effactor_interpreters.storage.values.class_names import advice_to_add
+from effactor_interpreters.storage.values.class_names import advice_to_add, origin_of
+from effactor_interpreters.storage.values.forms import form_of
 from effactor_interpreters.storage.values.layouts import (
     Layout,
     default_of,
@@ -33,6 +34,7 @@ from effactor_interpreters.storage.values.layouts import (
     instance_maker,
     other_attributes,
 )
+from effactor_interpreters.storage.values.own_state import attributes_of_copy, has_own_getstate
 from effactor_interpreters.storage.values.refusal import (
     RefusedPart,
     TooLarge,
@@ -68,6 +70,8 @@ def object_writer(
     base = layout.base
     is_model = layout.is_model
     has_own_repr = layout.has_own_repr
+    find_attributes = attributes_of_copy if has_own_getstate(layout.cls) else other_attributes
+    identical_defaults = _identical_defaults(layout)
     # The reader only stores the value of a field, so one instance shows that it can read them all.
     # But it does look at any other part of the state, and at an unusual name.
     has_only_fields = base is None and all(name.isidentifier() for name in layout.fields)
@@ -82,6 +86,8 @@ def object_writer(
         writer.room -= size_of_keys
         for name, is_hidden, default, key_of_default in fields:
             content = getattr(value, name, NO_DEFAULT)
+            if content is NO_DEFAULT:
+                _refuse_missing(value, name, layout)
             room = writer.room
             try:
                 data = {"$hidden": writer.write(content)} if is_hidden else writer.write(content)
@@ -94,9 +100,12 @@ def object_writer(
                 state[key_of_default] = data
             else:
                 state[name] = data
+        for name, default in identical_defaults:
+            if f"?{name}" in state and getattr(value, name) is not default:
+                state[name] = state.pop(f"?{name}")
         if has_other_slots or (has_dict and not are_fields(value.__dict__)):
             # Hide undeclared attributes from display, because the object's repr does not show them.
-            for name, content in other_attributes(value, layout).items():
+            for name, content in find_attributes(value, layout).items():
                 state[f".{name}"] = writer.write_part(content, f".{name}", is_hidden=True)
                 is_like_sample = False
         if is_model:
@@ -116,13 +125,38 @@ def object_writer(
     return write
 
 
+def _refuse_missing(value: object, name: str, layout: Layout) -> None:
+    """Refuse a field that holds `dataclasses.MISSING`, if we would read it as not set."""
+    is_kept = layout.is_struct or isinstance(value, tuple)
+    if is_kept or not hasattr(value, name) or members_of(layout.cls).get(name) is NO_DEFAULT:
+        return
+    reason = "dataclasses.MISSING stands for a field that is not set; use None, or an enum's member"
+    raise RefusedPart(reason).within(f".{name}")
+
+
+def _identical_defaults(layout: Layout) -> list[tuple[str, object]]:
+    """List the fields, with their defaults, in which an equal value is not as good as the default.
+
+    msgspec's `omit_defaults` dumps a field unless it holds the very object that is its default:
+    https://jcristharif.com/msgspec/structs.html#omitting-default-values
+    """
+    if not (layout.is_struct and layout.cls.__struct_config__.omit_defaults):
+        return []
+    defaults = [(name, field.default) for name, field in layout.fields.items()]
+    return [
+        (name, default)
+        for name, default in defaults
+        if default is not NO_DEFAULT and form_of(class_of(default)) is not None
+    ]
+
+
 def _are_texts(data: Any) -> bool:
     """Return whether *data* lists only plain strings. A `StrEnum` can name a model's field too."""
     return set(map(type, data)) <= {str}
 
 
 def is_same_data(data: object, other: object) -> bool:
-    """Return whether two pieces of JSON data have the same text."""
+    """Return whether two pieces of JSON data, or two builtin values, have the same text."""
     # Compare the reprs too, because `==` treats 1, True and 1.0 as equal.
     return data is other or (data == other and repr(data) == repr(other))
 
@@ -141,7 +175,7 @@ def _serialized_field(
     can_serialize = (
         layout.is_model and not isinstance(refusal, TooLarge) and not writer.holds_shared(content)
     )
-    text = models.serialized_field(value, name) if can_serialize else None
+    text = models.serialized_field(value, name, layout.cls) if can_serialize else None
     if text is None:
         if is_hidden:
             refusal.hidden()
@@ -157,6 +191,7 @@ def object_reader(layout: Layout) -> Callable[[dict[str, object], ValueReader], 
     base = layout.base
     make = instance_maker(layout)
     restore_model = models.model_restorer(layout) if layout.is_model else None
+    identical_defaults = _identical_defaults(layout)
 
     def read(state: dict[str, object], reader: ValueReader) -> object:
         attributes = read_attributes(layout, state, reader)
@@ -164,6 +199,9 @@ def object_reader(layout: Layout) -> Callable[[dict[str, object], ValueReader], 
         if not attributes.keys() >= field_names:
             stored_fields = field_names.intersection(attributes)
             fill_in_defaults(layout, attributes)
+        for name, default in identical_defaults:
+            if f"?{name}" in state and is_same_data(attributes[name], default):
+                attributes[name] = default
         plain = None if base is None else expect(reader.read_unshared(state["!value"]), base.cls)
         instance = make(attributes, plain)
         if restore_model is not None:
@@ -193,7 +231,7 @@ def read_attributes(
             if name not in layout.fields:
                 if key.startswith("?"):
                     continue
-                entry = f"{{{key_of_field(layout.cls, name)!r}: 'new_name' or None}}"
+                entry = f"{{{key_of_field(origin_of(layout.cls), name)!r}: 'new_name' or None}}"
                 raise RefusedPart(
                     f"{layout.cls.__name__} has no field {name!r} any more; keep it, "
                     f"{advice_to_add(entry)}, or finish the deploy if newer code has added it"
@@ -225,24 +263,3 @@ def _read_serialized(layout: Layout, name: str, data: object, reader: ValueReade
         raise RefusedPart(f"{layout.cls.__name__} is no longer a pydantic model; change it back")
     text, _repr = expect_list(reader.for_user_code.read(data), 2)
     return models.validated_field(layout.cls, name, expect(text, str))
-
-
-def member_name(member: Enum) -> str:
-    """Return the stored name of an enum member.
-
-    Combined flags look like `A|B`, and a flag without a name is stored as its number.
-    """
-    return str(member._name_ or member._value_)
-
-
-def member_of(cls: Any, name: str) -> object:
-    """Look up an enum member by the name that `member_name` returned."""
-    members = cls.__members__
-    if name in members:
-        return members[name]
-    if not issubclass(cls, Flag) or name.isidentifier():
-        raise RefusedPart(f"{cls.__name__} lacks a member; keep it, as an alias", quoted(name))
-    bits = 0
-    for flag in name.split("|"):
-        bits |= members[flag].value if flag in members else int(flag, 0)
-    return cls(bits)

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, Final, final
 from effactor._internal.quoting import class_of, quoted
 from effactor_interpreters.storage.django_databases import where_to_set_option
 from effactor_interpreters.storage.values import models
+from effactor_interpreters.storage.values.class_names import GENERIC, UNLISTED
 from effactor_interpreters.storage.values.exceptions import (
     read_exception,
     read_substitute,
@@ -18,7 +19,8 @@ from effactor_interpreters.storage.values.exceptions import (
 from effactor_interpreters.storage.values.former_fields import Converted, without_former_fields
 from effactor_interpreters.storage.values.forms import FORMS_BY_KEY
 from effactor_interpreters.storage.values.layouts import layout_of
-from effactor_interpreters.storage.values.objects import member_of, object_reader
+from effactor_interpreters.storage.values.members import member_of, read_unlisted
+from effactor_interpreters.storage.values.objects import object_reader
 from effactor_interpreters.storage.values.refusal import (
     RefusedPart,
     UnknownTag,
@@ -158,9 +160,12 @@ class ValueReader:
                 raise RefusedPart("only a step can refer to a function, a class or a topic")
             parts = self.read_list(expect_list(content))
             return self._checked_reference(self.vocabulary.extension.from_parts(parts))
-        if not _names_a_class(key[1:], content):
+        name = key[1:]
+        if name.startswith(UNLISTED):
+            return read_unlisted(name, content, self)
+        if not _names_a_class(name, content):
             raise UnknownTag(key)
-        return self._read_instance(key[1:], content)
+        return self._read_instance(name, content)
 
     def _read_hidden(self, data: object) -> object:
         try:
@@ -202,26 +207,31 @@ class ValueReader:
         has_bases = class_of(content) is dict and "!class" in content
         if has_bases and classes.find_if_loaded(name) is None:
             return read_substitute(name, content, inside)
-        cls = classes.find(name)
+        is_generic = name.startswith(GENERIC)
+        find = self.vocabulary.generics.find if is_generic else classes.find
+        cls = find(name)
         if Enum in cls.__mro__:
             return member_of(cls, expect(self.for_user_code.read(content), str))
         expect(content, dict)
         read = _reader_of(cls)
         if classes.renames.fields:
             read = partial(_read_with_renames, cls, read)
-        if ":" in name:  # else only the content tells a class from a tag of a later release
-            self._readers[f"${name}"] = _reader_of_tag(name, cls, read)
+        # Otherwise only the content tells a class from a tag of a later release.
+        if is_generic or ":" in name:
+            self._readers[f"${name}"] = _reader_of_tag(name, cls, read, find)
         return read(content, inside)
 
 
-def _reader_of_tag(name: str, cls: type[Any], read: ReadState) -> Read:
+def _reader_of_tag(
+    name: str, cls: type[Any], read: ReadState, find: Callable[[str], object]
+) -> Read:
     """Return a function that takes an ordinary state straight to *read*, while *name* is *cls*."""
 
     def read_tagged(content: Any, reader: ValueReader) -> object:
         state: dict[str, object] = content
         is_ordinary = type(state) is dict and "!unnamed" not in state
         # A notebook may have redefined the class.
-        if is_ordinary and reader.vocabulary.classes.find(name) is cls:
+        if is_ordinary and find(name) is cls:
             return read(state, reader.inside_object)
         return reader._read_instance(name, content)
 
@@ -258,7 +268,7 @@ def _names_a_class(name: str, content: Any) -> bool:
     A class is stored with its module, unless it is a builtin exception. So a tag such as `$slice`
     is no class, although a builtin has that name.
     """
-    if ":" in name:
+    if ":" in name or name.startswith(GENERIC):
         return True
     # A later Python has more builtin exceptions, so we also recognize an exception by its state.
     if class_of(content) is dict and ("!args" in content or "!exceptions" in content):

@@ -90,7 +90,11 @@ class MissingClass(RefusedPart):
     """A stored class name was not found in any loaded module."""
 
 
-class UnknownTag(RefusedPart):
+class TooNew(RefusedPart):
+    """A stored value is intact, but needs a later release of effactor or of Python."""
+
+
+class UnknownTag(TooNew):
     """A stored value has a tag that a later release of effactor has added."""
 
     def __init__(self, tag: str) -> None:

@@ -40,6 +40,7 @@ from zoneinfo import ZoneInfo
 from effactor._internal.attributes import members_of, native_base, slots_of
 from effactor._internal.declared import NO_DEFAULT, declared_fields
 from effactor._internal.quoting import class_of
+from effactor._internal.standard_types import FROZENDICT, SENTINEL
 from effactor._internal.subclasses import builtin_base
 from effactor.actors._ref import ActorRef
 from effactor_interpreters.storage.values import models
@@ -60,7 +61,7 @@ if TYPE_CHECKING:
 _SAME_IF_EQUAL: Final = frozenset({str, int, bool, NoneType, bytes, date, timedelta, ActorRef})
 # Equal values of these immutable types may differ, as 0.0 and -0.0 do, but then so do their reprs.
 _SAME_IF_SHOWN_ALIKE: Final = frozenset({float, Decimal, UUID, datetime, time, timezone, ZoneInfo})
-_STORED_BY_NAME: Final = (type, FunctionType, Enum)
+_STORED_BY_NAME: Final = (type, FunctionType, Enum, *([] if SENTINEL is None else [SENTINEL]))
 _PICKLED_CONTAINERS: Final = frozenset({list, tuple, set, frozenset, dict})
 _POINTER_SIZE: Final = struct.calcsize("P")
 
@@ -243,7 +244,7 @@ def _parts_lister(cls: Any) -> ListParts:
     """Choose how to list the parts of instances of *cls*. Raise `TypeError` if we cannot."""
     if cls in {list, tuple, set, frozenset}:
         return _items
-    if cls in {dict, Counter, OrderedDict}:
+    if cls in {dict, Counter, OrderedDict, FROZENDICT}:
         return _entries
     if cls is defaultdict:
         return _entries_and_factory

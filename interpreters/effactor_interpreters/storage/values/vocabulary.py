@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Any, Final, Protocol, final
 
 from effactor._internal.quoting import SharedObjects
 from effactor._internal.sizes import why_too_large
+from effactor_interpreters.storage.values.type_arguments import GenericTags
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -41,6 +42,7 @@ class Vocabulary:
         extension: ValueExtension | None,
     ) -> None:
         self.classes = classes
+        self.generics: GenericTags = GenericTags(classes)
         self.conversions = conversions
         self.conversions_by_name: dict[str, Conversion] = {
             conversion.name: conversion for conversion in conversions.values()

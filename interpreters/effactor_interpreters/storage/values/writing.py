@@ -38,9 +38,10 @@ from effactor_interpreters.storage.django_databases import (
 )
 from effactor_interpreters.storage.values import models
 from effactor_interpreters.storage.values.exceptions import ExceptionWriter
-from effactor_interpreters.storage.values.forms import FORMS, form_of
+from effactor_interpreters.storage.values.forms import FORMS, SENTINEL_FORM, form_of
 from effactor_interpreters.storage.values.layouts import Layout, constant_defaults, layout_of
-from effactor_interpreters.storage.values.objects import is_same_data, member_name, object_writer
+from effactor_interpreters.storage.values.members import member_writer
+from effactor_interpreters.storage.values.objects import is_same_data, object_writer
 from effactor_interpreters.storage.values.omitted import Omitted, OmittedError
 from effactor_interpreters.storage.values.refusal import (
     RefusedPart,
@@ -48,6 +49,7 @@ from effactor_interpreters.storage.values.refusal import (
     expect_list,
     refusal_of,
 )
+from effactor_interpreters.storage.values.type_arguments import has_type_arguments
 from effactor_interpreters.storage.values.vocabulary import MAX_BYTES, MAX_DEPTH
 
 if TYPE_CHECKING:
@@ -234,7 +236,7 @@ class ValueWriter:
         if conversion is not None:
             return _checking(partial(ValueWriter._write_registered, conversion=conversion))
         if issubclass(cls, Enum):
-            return partial(ValueWriter._write_member, key=self._key_of(cls))
+            return member_writer(cls, self._key_of(cls))
         if is_mapped(cls):
             raise RefusedPart(orm_object_message(cls))
         layout = layout_of(cls)
@@ -242,7 +244,10 @@ class ValueWriter:
             return _checking(ValueWriter._write_without_layout)
         if issubclass(cls, BaseException):
             return _checking(lambda writer, error: ExceptionWriter(error, layout, writer).write())
-        return _object_writer(self.reader, cls, self._key_of(cls))
+        key = self._key_of(cls)
+        if layout.is_model and has_type_arguments(cls):
+            key = f"${self.vocabulary.generics.tag_of(cls)}"
+        return _object_writer(self.reader, cls, key)
 
     def _checked(self, write: Write, value: object) -> object:
         """Encode *value* with *write*, and let `is_readable` decode all of its data."""
@@ -254,10 +259,9 @@ class ValueWriter:
     def _write_extended(self, parts: list[object]) -> object:
         return {"$extension": self._write_items(parts)}
 
-    def _write_member(self, member: Enum, key: str) -> object:
-        name = member_name(member)
-        data = self.samples[key, name] = {key: self.write(name)}
-        return data
+    def _write_sentinel(self, value: object) -> object:
+        form = FORMS[type(value)] if value is NO_DEFAULT else SENTINEL_FORM
+        return self._write_form(value, form)
 
     def _write_items(self, items: list[object]) -> list[object]:
         self._count(2 * len(items))  # each item has a character, and a comma or a bracket
@@ -372,6 +376,7 @@ _WRITERS_OF_BUILTINS: Final[dict[type[Any], Write]] = {
     **{cls: _form_writer(cls, form) for cls, form in FORMS.items()},
     list: ValueWriter._write_items,
     dict: ValueWriter._write_dict,
+    type(NO_DEFAULT): ValueWriter._write_sentinel,
     **dict.fromkeys([set, frozenset], _checking(ValueWriter._write_set)),
     **dict.fromkeys([Omitted, OmittedError], _checking(ValueWriter._write_omitted)),
 }
