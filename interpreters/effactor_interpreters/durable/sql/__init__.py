@@ -48,6 +48,7 @@ These modules execute the transactions:
 * `checkpoints`: the checkpoints of a run, which only its owner may use
 * `engine_steps`: performs the steps of child runs and limits, several in one commit
 * `step_turns`: keeps blocking steps from starving the event loop
+* `running_steps`: lets a due timeout wait for the outcome of a step that has ended
 * `thread_turns`: lets a backlog wait for threads without using up its timeouts
 * `crash_isolation`: finds the run that crashes its process; after how many crashes it is stuck
 * `results`: callers wait for a run to end, even if it runs in another process

@@ -30,16 +30,24 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from effactor_interpreters.fibers.context.variables import Carried
+    from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.system import System
 
 
-async def run_free(system: System, program: Program[Any, Any], *, is_new: bool = True) -> Any:
+async def run_free(
+    system: System,
+    program: Program[Any, Any],
+    *,
+    is_new: bool = True,
+    on_wait: Callable[[Fiber], None] | None = None,
+) -> Any:
     """Run a program and return its result, as `ActorSystem.run_free` describes.
 
     Args:
         is_new: False if the program only serves other work, as a signal or a further round does.
             A shutdown still accepts such a program while it lets programs finish.
+        on_wait: Gets the fiber of a run of its own, when that first has to wait.
     """
     system.bind()
     program = require_program("run_free", "program", program)
@@ -57,6 +65,8 @@ async def run_free(system: System, program: Program[Any, Any], *, is_new: bool =
         run = ProgramRun(system, program)
         outcome = run.begin()
         if outcome is None:
+            if on_wait is not None:
+                on_wait(run.fiber)
             outcome = await run.end()
         result = result_for_caller(system, outcome)
     if type(result) is Again:
