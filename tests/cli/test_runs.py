@@ -604,6 +604,36 @@ def test_a_verb_for_all_runs_of_a_cause_first_says_how_many(
     assert [run["id"] for run in data(shop, "list shop.db --state stuck")] == ["job-b"]
 
 
+RIDES = """
+from effactor import Effect, handle, on, perform
+
+class Notify(Effect[int]):
+    pass
+
+production = handle(on(Notify)(lambda effect: free_call(abs, -1)))
+
+@program
+def ride():
+    yield from perform(Notify())
+    yield from free_wait_for_signal("go")
+
+async def begin_ride():
+    async with ActorSystem() as system, Durable(
+        system, "shop.db", [ride], handlers=production
+    ) as durable:
+        await durable.start(ride(), id="ride")
+        await until(durable, "ride", lambda status: "go" in str(status.waits))
+"""
+
+
+def test_check_takes_what_handle_returns(shell: Shell) -> None:
+    shell.write("purchases.py", ORDERS + RIDES)
+    python("begin_ride()")
+    with_handlers = lines(shell, "check shop.db purchases --handlers purchases:production")
+    assert with_handlers[0] == "no run would be stuck"
+    assert "pass those handlers here too" in lines(shell, "check shop.db purchases", status=1)[0]
+
+
 @pytest.mark.search
 def test_check_takes_renames_and_shared_objects(shop: Shell) -> None:
     waits = "lambda status: 'approved' in str(status.waits)"

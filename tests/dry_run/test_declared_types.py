@@ -78,7 +78,7 @@ def test_an_inbox_is_answered_by_its_declared_type(declared: Any, key: Any, valu
 
 @pytest.mark.parametrize(
     ("declared", "key"),
-    [(Answer, "Answer"), (Accepted | Refused, "Accepted | Refused"), (object, "Any"), (Any, "Any")],
+    [(Answer, "Answer"), (Answer | Accepted, "Accepted"), (object, "Any"), (Any, "Any")],
 )
 def test_the_error_advises_a_key_that_answers_only_the_inbox(declared: Any, key: str) -> None:
     with pytest.raises(MissingAnswer) as caught:

@@ -23,7 +23,7 @@ from returns.result import Result, Success
 
 from effactor._internal.fields import names_of
 from effactor._internal.lazy_annotations import annotations_of
-from effactor._internal.type_aliases import unaliased
+from effactor._internal.type_aliases import origin_of, unaliased
 from effactor.actors._ref import ActorRef
 from effactor.programs._program import Program
 from effactor_interpreters.fibers.outcomes import Marker
@@ -101,7 +101,7 @@ def _declared_result(function: Callable[..., Any]) -> Any:
         annotation = unaliased(hints["return"])
     except Exception:  # evaluating an annotation may raise anything
         return Any
-    origin = typing.get_origin(annotation)
+    origin = origin_of(annotation)
     arguments = typing.get_args(annotation)
     if origin is FutureResult:
         return IOSuccess[arguments[0]]  # type: ignore[valid-type]

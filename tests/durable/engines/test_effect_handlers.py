@@ -30,6 +30,9 @@ from effactor.durable import Durable, DurableClient
 from effactor.errors import RunStuck
 from effactor.programs import Again, Sleep, free_run_child, free_start, provide, service
 from effactor.testing import crash_sweep
+from effactor_interpreters.durable.records.programs import Programs
+from effactor_interpreters.durable.step_codec import StepCodec
+from effactor_interpreters.storage.values import Values
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -194,6 +197,16 @@ def test_a_client_is_told_to_pass_only_the_call(tmp_path: Path) -> None:
     with pytest.raises(TypeError, match="pass only the call, and give all its handlers to the"):
         client.start(production(ride("ada")), id="r")
     client.close()
+
+
+@pytest.mark.parametrize(
+    ("function", "is_listed"), [(send, True), (send_by_post, False), (act, False)]
+)
+def test_the_catalog_lists_only_the_functions_that_the_handlers_pass_on(
+    function: Any, *, is_listed: bool
+) -> None:
+    programs = Programs("Durable", [ride], Values(), handlers=production._table)
+    assert (StepCodec(programs)._catalog.name_of(function) is not None) == is_listed
 
 
 # ------------------------------------------------------------ handlers are checked like a body

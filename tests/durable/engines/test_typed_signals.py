@@ -172,11 +172,7 @@ async def test_a_wait_keeps_its_turn_when_it_sets_a_signal_aside(
     assert caplog.text.count("has set aside the signal 'go': it does not fit Verdict") == 2
 
 
-def test_a_dry_run_receives_the_zero_value() -> None:
-    assert dry_run(free_wait_for_signal("go", Verdict)).outcome == Succeeded(Verdict.PAID)
-
-
-def test_a_dry_run_asks_for_an_answer_if_there_is_no_zero_value() -> None:
+def test_a_dry_run_asks_for_the_answer_of_a_signal() -> None:
     with pytest.raises(MissingAnswer, match=r"answers=\{'go': \.\.\.\}"):
         dry_run(free_wait_for_signal("go", Refund))
 
