@@ -116,6 +116,20 @@ def explain_codec_error(
     return f"{part.location} is {part.value}: {text}"
 
 
+def failing_part(
+    call: object, error: Exception, encode: Callable[[Any], object]
+) -> tuple[str, str]:
+    """Name the class of the message that cannot be encoded, and the part that is the cause.
+
+    The message may be inside of tuples, as an argument of a remote *call* is.
+    """
+    path = [] if isinstance(error, RecursionError) else _path_to_failure(call, encode)
+    message = call
+    while path and issubclass(class_of(message), tuple):
+        message = _parts(message)[path.pop(0)]
+    return class_of(message).__name__, _locate(message, path).location or "it"
+
+
 def _path_to_failure(message: object, encode: Callable[[Any], object]) -> Path:
     """Return the path to the innermost part of a message that cannot be encoded."""
     path: Path = []
