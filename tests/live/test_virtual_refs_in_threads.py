@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 from weakref import WeakKeyDictionary
 
 import pytest
-from live.test_tell_threadsafe import Run, on_both, tell_all
+from live.test_tell_threadsafe import Run, has_blocked_sender, on_both, tell_all
 from waiting import until
 
 from effactor import (
@@ -147,8 +147,7 @@ def test_a_thread_waits_for_room_although_the_actor_was_not_in_memory(run: Run) 
         told: list[int] = []
         telling = asyncio.create_task(asyncio.to_thread(tell_all, ref, 10, told))
         await until(lambda: seen)
-        queue = (await system.get_actor(ref.path))._binding.queue  # type: ignore[attr-defined]
-        await until(lambda: queue.blocked)
+        await until(partial(has_blocked_sender, await system.get_actor(ref.path)))
         assert len(told) <= 3
         with pytest.raises(MailboxFull):
             ref.tell_threadsafe(-1)

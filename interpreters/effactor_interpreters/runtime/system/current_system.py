@@ -132,10 +132,9 @@ def resolve_in_current_system(
 
 def _virtual_receiver(system: System, ref: ActorRef[Any]) -> VirtualReceiver:
     bound = ref._binding
-    if type(bound) is Address:
+    cls = activations_of(system).kinds.get(VirtualId.at(ref.path).kind)
+    if cls is None and type(bound) is Address:
         cls = bound.cls
-    else:
-        cls = activations_of(system).kinds.get(VirtualId.at(ref.path).kind)
     has_mailbox = cls is not None and cls.__effactor_props__.mailbox is not None
     return VirtualReceiver(system, ref.path, partial(_running, system, ref), has_mailbox)
 
