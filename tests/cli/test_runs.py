@@ -607,6 +607,7 @@ def test_a_verb_for_all_runs_of_a_cause_first_says_how_many(
 RIDES = """
 from effactor import Effect, handle, on, perform
 
+@dataclass
 class Notify(Effect[int]):
     pass
 

@@ -23,6 +23,7 @@ from returns.result import Result, Success
 
 from effactor._internal.fields import names_of
 from effactor._internal.lazy_annotations import annotations_of
+from effactor._internal.standard_types import FROZENDICT
 from effactor._internal.type_aliases import origin_of, unaliased
 from effactor.actors._ref import ActorRef
 from effactor.programs._program import Program
@@ -136,7 +137,7 @@ _CONSTANT_ZEROS: Final[dict[Any, Any]] = {
 }
 
 _NUMBERS_AND_TEXTS: Final = (bool, int, float, complex, str, bytes, bytearray)
-_COLLECTIONS: Final = (list, dict, tuple, set, frozenset, deque)
+_COLLECTIONS: Final = (list, dict, tuple, set, frozenset, deque, FROZENDICT or dict)
 _BUILTINS: Final[frozenset[object]] = frozenset((*_NUMBERS_AND_TEXTS, *_COLLECTIONS))
 """The classes for which `cls()` gives the zero value."""
 
