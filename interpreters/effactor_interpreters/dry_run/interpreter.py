@@ -9,11 +9,11 @@ from __future__ import annotations
 import sys
 from collections import Counter, deque
 from collections.abc import Generator, Mapping
-from contextlib import contextmanager
 from copy import copy
 from typing import Any, Final, Never, override
 
 from effactor._internal.arguments import count
+from effactor._internal.context_managers import contextmanager
 from effactor.actors._errors import Deadlock
 from effactor.programs._again import in_rounds
 from effactor.programs._call import call_lister

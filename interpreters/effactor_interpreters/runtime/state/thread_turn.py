@@ -38,6 +38,7 @@ from effactor_interpreters.fibers.context.variables import (
     ThreadVariables,
     using_values,
 )
+from effactor_interpreters.fibers.diagnosis.exception_notes import note
 from effactor_interpreters.runtime.state.replies import Reply, settle
 from effactor_interpreters.runtime.turns.current_task import Steps, coroutine
 
@@ -270,10 +271,8 @@ class ThreadTurn:
 
 
 def _advise_on_connection(error: Exception) -> None:
-    # The error may pass through several actors that ask each other.
-    has_advice = OPEN_IN_ON_STARTED in getattr(error, "__notes__", ())
-    if not has_advice and SQLITE_IN_WRONG_THREAD in text_of(error):
-        error.add_note(OPEN_IN_ON_STARTED)
+    if SQLITE_IN_WRONG_THREAD in text_of(error):
+        note(error, OPEN_IN_ON_STARTED)
 
 
 def inherited_call() -> ThreadCall | None:
