@@ -77,6 +77,8 @@ collect_ignore = [
     "docs/_build",  # the site has copies of the examples' tests
     "docs/examples/tour",  # tests/docs/test_tour.py runs it in its own folder
 ]
+# These files test what Python 3.14 lacks, and a skipped test would fail the gate.
+collect_ignore_glob = ["*_python_3_15.py"] if sys.version_info < (3, 15) else []
 
 os.environ.pop("COLUMNS", None)  # it would change the width of the reports that tests compare
 

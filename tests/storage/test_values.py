@@ -365,7 +365,7 @@ PINNED: list[tuple[object, str, str]] = [
         "30ed45ac54d4eb2b",
     ),
     (
-        [Coin(1), Page[int](total=1), Derived(1)],
+        [Coin(1), Page(total=1), Derived(1)],
         (
             '[{"$m:Coin":{"_cents":1,"?tags":{"$tuple":[]}}},{"$m:Page":{"total":1,"?tags":[],'
             '"!set":["total"]}},{"$m:Derived":{"net":1,".gross":{"$hidden":2}}}]'

@@ -44,7 +44,7 @@ if TYPE_CHECKING:
 # Decoding these types can take quadratic time, because it may divide huge numbers or insert many
 # keys that have the same hash.
 _COSTLY_TO_DECODE: Final = re.compile(
-    r'"\$(?:Fraction|range|set|frozenset|dict|OrderedDict|Counter|defaultdict)"'
+    r'"\$(?:Fraction|range|set|frozenset|dict|frozendict|OrderedDict|Counter|defaultdict)"'
 )
 # The maximum length, in characters, of a progress value that we decode even though it matches
 # `_COSTLY_TO_DECODE`.
