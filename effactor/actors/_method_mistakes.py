@@ -22,6 +22,7 @@ from traceback import walk_tb
 from types import FrameType
 from typing import Any, Final, NamedTuple
 
+from effactor._internal.lazy_imports import resolving
 from effactor.actors._message import reply_type_of
 from effactor.actors._methods import message_classes, name_of_message
 from effactor.programs._forgotten import source_of
@@ -137,7 +138,7 @@ def advice_on_forgotten_decorator(error: BaseException) -> str | None:
 
 
 def _actor_class_in(frame: FrameType, name: str) -> type[object] | None:
-    value: Any = frame.f_locals.get(name, frame.f_globals.get(name))
+    value: Any = frame.f_locals.get(name, resolving(frame.f_globals).get(name))
     is_actor_class = isinstance(value, type) and hasattr(value, "__effactor_root__")
     return value if is_actor_class else None
 

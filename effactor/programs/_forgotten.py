@@ -10,7 +10,7 @@ Invariants:
 
 * A call of an unknown function is accepted, unless it is a method with a name like `free_tell`.
 * A function without source is accepted.
-* The check runs no code of the user, not even a property.
+* The check runs no code of the user, not even a property. It does resolve a `lazy import`.
 * A refused function is refused again each time it is defined.
 """
 
@@ -28,6 +28,7 @@ from os.path import basename
 from types import CodeType, FunctionType, ModuleType
 from typing import TYPE_CHECKING, Final, NamedTuple, final
 
+from effactor._internal.lazy_imports import resolving
 from effactor._internal.module_names import is_effactor_module
 from effactor._internal.source_files import lines_of
 from effactor.programs._program import Program
@@ -408,7 +409,7 @@ class _Body:
                     return _UNKNOWN
                 if is_effactor_module(module.__name__):  # it imports its names on first use
                     return getattr(module, name, _UNKNOWN)
-                return vars(module).get(name, _UNKNOWN)
+                return resolving(vars(module)).get(name, _UNKNOWN)
             case _:
                 return _UNKNOWN
 
@@ -416,7 +417,7 @@ class _Body:
         function = self._function
         cells = dict(zip(function.__code__.co_freevars, function.__closure__ or (), strict=True))
         if name not in cells:
-            return function.__globals__.get(name, _UNKNOWN)
+            return resolving(function.__globals__).get(name, _UNKNOWN)
         try:
             return cells[name].cell_contents
         except ValueError:  # the variable has no value yet

@@ -16,9 +16,10 @@ from contextlib import suppress
 from functools import lru_cache, partial
 from inspect import getattr_static
 from itertools import pairwise
-from types import FunctionType, MemberDescriptorType, MethodType
+from types import FunctionType, MemberDescriptorType, MethodType, ModuleType
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
+from effactor._internal.lazy_imports import resolving
 from effactor.programs._structure import function_behind
 
 if TYPE_CHECKING:
@@ -62,7 +63,7 @@ def values_of_loops(
         return
     for loop in _loops_in(function.__code__):
         if loop.is_global:
-            value = function.__globals__.get(loop.variable)
+            value = resolving(function.__globals__).get(loop.variable)
         else:
             value = _variables_of(function, receiver, args, kwargs).get(loop.variable)
         for part in loop.parts:
@@ -96,6 +97,8 @@ def _item_of(value: Any, key: object) -> object:
 
 
 def _attribute_of(value: object, name: str) -> object:
+    if type(value) is ModuleType:
+        return resolving(vars(value)).get(str(name))
     found: object = getattr_static(value, name, None)
     return getattr(value, name, None) if type(found) in _FIELDS else found
 

@@ -16,13 +16,14 @@ import re
 import sys
 from contextlib import suppress
 from functools import partial
-from types import CodeType, FunctionType, MemberDescriptorType, MethodType
+from types import CodeType, FunctionType, MemberDescriptorType, MethodType, ModuleType
 from typing import TYPE_CHECKING, Any, Final, final
 
+from effactor._internal.lazy_imports import resolving
 from effactor.stream_agents._tables.table import BaseTable
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Sequence
+    from collections.abc import Iterable, Iterator, Mapping, Sequence
 
     from effactor.stream_agents._app.agents import StreamAgent
     from effactor.stream_agents._tables.stores import TableDefinition
@@ -143,21 +144,20 @@ def _package_of(function: object) -> str:
     return module.partition(".")[0]
 
 
-def _variables_of(function: FunctionType, bound: object) -> dict[str, object]:
+def _variables_of(function: FunctionType, bound: object) -> Mapping[str, object]:
     """Return the variables whose values are known without calling *function*.
 
     These are its globals, its closure variables and, for a method, `self` (which is *bound*).
     """
     code = function.__code__
-    variables: dict[str, object] = dict(function.__globals__)
-    variables |= dict.fromkeys((*code.co_varnames, *code.co_cellvars), _UNKNOWN)
+    variables: dict[str, object] = dict.fromkeys((*code.co_varnames, *code.co_cellvars), _UNKNOWN)
     for name, cell in zip(code.co_freevars, function.__closure__ or (), strict=True):
         variables[name] = _UNKNOWN
         with suppress(ValueError):  # raised if the closure variable is not assigned yet
             variables[name] = cell.cell_contents
     if code.co_argcount:
         variables[code.co_varnames[0]] = bound
-    return variables
+    return resolving(function.__globals__ | variables)
 
 
 def _dotted_names(code: CodeType) -> Iterator[list[str]]:
@@ -184,7 +184,7 @@ def _dotted_names(code: CodeType) -> Iterator[list[str]]:
             yield from _dotted_names(constant)
 
 
-def _resolve(variables: dict[str, object], names: list[str]) -> object:
+def _resolve(variables: Mapping[str, object], names: list[str]) -> object:
     """Look up a dotted name, but stop at the first table: `table.get` resolves to `table`."""
     value = variables.get(names[0], _UNKNOWN)
     for name in names[1:]:
@@ -201,6 +201,8 @@ def _attribute(holder: object, name: str) -> object:
 
     A method is returned bound to *holder*. For a property, the result is its bound getter.
     """
+    if type(holder) is ModuleType:
+        return resolving(vars(holder)).get(name, _UNKNOWN)
     found: Any = inspect.getattr_static(holder, name, _UNKNOWN)
     cls: type[Any] = type(found)  # pyright: ignore[reportUnknownVariableType]
     is_class = issubclass(type(holder), type)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import ast
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from copy import copy
 from dataclasses import MISSING, Field, InitVar, dataclass, field, fields, make_dataclass
 from functools import wraps
@@ -24,6 +24,7 @@ from typing import (
 )
 
 from effactor._internal.lazy_annotations import annotations_of, signature
+from effactor._internal.lazy_imports import resolving
 from effactor._internal.quoting import quoted
 from effactor._internal.type_aliases import unaliased
 
@@ -64,7 +65,7 @@ class Record:
                 # mistake for a default.
                 setattr(cls, name, field())
         model: Any = dataclass(cls, init=False)
-        module = getattr(sys.modules.get(cls.__module__), "__dict__", {})
+        module = resolving(getattr(sys.modules.get(cls.__module__), "__dict__", {}))
         for each in fields(model):
             is_own = each.name in annotations_of(cls)
             if is_own and not _has_default(each) and _allows_none(each.type, module):
@@ -178,7 +179,7 @@ def _left_out() -> None:
     """Return the value of a missing field that allows None, and has no default."""
 
 
-def _allows_none(annotation: Any, module: dict[str, Any]) -> bool:
+def _allows_none(annotation: Any, module: Mapping[str, Any]) -> bool:
     """Return whether *annotation* is a union with None. *module* has the global names."""
     if isinstance(annotation, str):
         return _source_allows_none(ast.parse(annotation.strip(), mode="eval").body, module)
@@ -193,7 +194,7 @@ def _allows_none(annotation: Any, module: dict[str, Any]) -> bool:
     return annotation is None or annotation is NoneType
 
 
-def _source_allows_none(node: ast.expr, module: dict[str, Any]) -> bool:
+def _source_allows_none(node: ast.expr, module: Mapping[str, Any]) -> bool:
     """Read an annotation without evaluating it, because it may name a class that comes later."""
     match node:
         case ast.Constant(value):

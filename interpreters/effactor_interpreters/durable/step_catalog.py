@@ -36,6 +36,7 @@ from types import (
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
 
 from effactor._internal.fields import fields
+from effactor._internal.lazy_imports import resolving
 from effactor._internal.module_names import importable_module, module_of
 from effactor._internal.quoting import class_of
 from effactor.actors._methods import ActorMethod
@@ -202,7 +203,7 @@ class StepCatalog:
                 continue
         module = importable_module(function.__globals__.get("__name__", ""))
         for read in global_reads(function.__code__):
-            yield from _resolve_read(read, module, function.__globals__)
+            yield from _resolve_read(read, module, resolving(function.__globals__))
 
     def _members_of(self, cls: type[Any]) -> Iterator[_Mention]:
         if not self._is_user_module(cls.__module__):
@@ -226,7 +227,7 @@ class StepCatalog:
     def _functions_of(self, module: ModuleType) -> Iterator[_Mention]:
         """Yield the public functions of a user's module, which code may look up with `getattr`."""
         if self._is_user_module(module.__name__):
-            for name, value in list(vars(module).items()):
+            for name, value in list(resolving(vars(module)).items()):
                 is_defined_here = (
                     type(value) is FunctionType and value.__module__ == module.__name__
                 )
@@ -291,7 +292,7 @@ def _defined_name(value: Any) -> str | None:
 def _member(scope: Any, name: str) -> object:
     """Return an attribute of a module or a class; `_ABSENT` for other objects."""
     if issubclass(type(scope), ModuleType):
-        return _variables(scope).get(name, _ABSENT)
+        return resolving(_variables(scope)).get(name, _ABSENT)
     if not issubclass(type(scope), type):
         return _ABSENT
     member = inspect.getattr_static(scope, name, _ABSENT)

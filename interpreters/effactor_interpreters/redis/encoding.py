@@ -25,6 +25,7 @@ from effactor.programs._errors import Failed
 from effactor.topics._codecs import Codec, Encoded, encoded_from
 from effactor.topics._errors import Undecodable, Unencodable
 from effactor_interpreters.redis.server import Entry, Fields, StoredReply
+from effactor_interpreters.storage.lazy_user_imports import load_lazy_imports
 
 if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.envelope import MessageEnvelope
@@ -149,6 +150,7 @@ def read_message(entry: Entry, codec: Codec) -> ReadMessage:
     except Exception as error:  # another program may have written anything into the entry
         reason = f"its entry is malformed: {error_text(error)}"
         raise Undecodable(entry.text(b"type"), entry.fields.get(b"data", b""), reason) from None
+    load_lazy_imports()  # the message may be of a subclass
     try:
         return ReadMessage(codec.decode(encoded), options, sent_at)
     except Undecodable as error:

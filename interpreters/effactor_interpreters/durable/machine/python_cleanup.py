@@ -33,6 +33,7 @@ from types import FunctionType, GeneratorType, MethodType, ModuleType
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Self, TypeAlias, cast, final, override
 
 from effactor import programs
+from effactor._internal.lazy_imports import resolving
 from effactor._internal.quoting import class_of
 from effactor._internal.source_files import lines_of
 from effactor.actors._run_inbox import free_inbox
@@ -169,7 +170,7 @@ class _Generator(NamedTuple):
             # Assume that it comes from an import of effactor inside the function.
             value = getattr(programs, name, None)
         else:
-            value = self.module_variables.get(name, getattr(builtins, name, None))
+            value = resolving(self.module_variables).get(name, getattr(builtins, name, None))
         for attribute in attributes:
             # Read attributes only from modules and classes. On other objects, a property could run
             # arbitrary code.

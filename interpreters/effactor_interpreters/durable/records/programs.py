@@ -5,7 +5,7 @@ from __future__ import annotations
 import inspect
 import json
 import re
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Mapping
 from functools import partial
 from types import CodeType, FunctionType
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol, final
@@ -13,6 +13,7 @@ from weakref import WeakKeyDictionary
 
 from effactor._internal.arguments import check_type
 from effactor._internal.lazy_annotations import signature
+from effactor._internal.lazy_imports import resolving
 from effactor._internal.module_names import importable_module
 from effactor._internal.quoting import class_of, hiding_text, outlined, quoted
 from effactor.actors._run_inbox import INBOX_REFUSAL
@@ -313,21 +314,21 @@ class Programs:
             functions.append(function if body is None else body.function)
         return functions
 
-    def modules(self) -> dict[str, dict[str, Any]]:
+    def modules(self) -> dict[str, Mapping[str, Any]]:
         """Return the globals of each module that defines a program, by module name.
 
         If a module imports other `@program` functions, their modules are included too.
         """
-        globals_by_module: dict[str, dict[str, Any]] = {}
+        globals_by_module: dict[str, Mapping[str, Any]] = {}
         bodies = [definition.body for definition in self._definitions.values()]
         while bodies:
             function = inspect.unwrap(bodies.pop().function)
             module = importable_module(function.__module__)
             if module not in globals_by_module:
-                globals_by_module[module] = function.__globals__
+                globals_by_module[module] = resolving(function.__globals__)
                 bodies += [
                     value.__effactor_program__
-                    for value in function.__globals__.values()
+                    for value in globals_by_module[module].values()
                     if class_of(value) is FunctionType and hasattr(value, "__effactor_program__")
                 ]
         return globals_by_module
@@ -346,7 +347,7 @@ def programs_in(module: object) -> list[object]:
     # for any mock. We avoid `dir(value)`, which would evaluate a lazy Django object.
     return [
         value
-        for value in vars(module).values()
+        for value in resolving(vars(module)).values()
         if class_of(value) is FunctionType and hasattr(value, "__effactor_program__")
     ]
 

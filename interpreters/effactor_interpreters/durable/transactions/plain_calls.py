@@ -25,6 +25,7 @@ from inspect import CO_GENERATOR, getattr_static
 from types import FunctionType
 from typing import TYPE_CHECKING, Final
 
+from effactor._internal.lazy_imports import resolving
 from effactor._internal.module_names import is_effactor_module
 from effactor._steps.running_calls import IN_HANDLER, current_call
 from effactor._steps.scopes import PROGRAM_BODY, current_scope
@@ -93,7 +94,7 @@ def _is_in_view(caller: FrameType) -> bool:
 def _may_run_programs(frame: FrameType) -> bool:
     """Return whether *frame* mentions a way to run, or a function or a method that does."""
     names = frame.f_code.co_names
-    variables = [*frame.f_locals.values(), *map(frame.f_globals.get, names)]
+    variables = [*frame.f_locals.values(), *map(resolving(frame.f_globals).get, names)]
     members = [getattr_static(each, name, None) for each in variables for name in names]
     helpers = [each.__code__ for each in variables + members if type(each) is FunctionType]
     return any(_WAYS_TO_RUN.intersection(code.co_names) for code in [frame.f_code, *helpers])

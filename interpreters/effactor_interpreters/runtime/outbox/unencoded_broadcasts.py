@@ -12,6 +12,7 @@ from __future__ import annotations
 import sys
 from typing import TYPE_CHECKING, Any, NamedTuple, final
 
+from effactor._internal.lazy_imports import resolving
 from effactor._internal.quoting import class_of
 from effactor.topics._codecs import Codec
 from effactor.topics._topic import Topic
@@ -59,5 +60,5 @@ class Declarations:
 def _variable_beside(cls: type[Any], name: str) -> Topic[Any] | None:
     """Find the topic of this name among the variables of the module that defines *cls*."""
     module = sys.modules.get(cls.__module__)
-    variables: list[Any] = [] if module is None else list(vars(module).values())
+    variables: list[Any] = [] if module is None else list(resolving(vars(module)).values())
     return next((each for each in variables if class_of(each) is Topic and each.name == name), None)

@@ -13,6 +13,7 @@ from effactor.actors._actor import Actor
 from effactor_interpreters.runtime.persistence.encoding import encoding_of
 from effactor_interpreters.runtime.persistence.stores import stores_of
 from effactor_interpreters.runtime.state.parts import Part
+from effactor_interpreters.storage.lazy_user_imports import load_lazy_imports
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
@@ -158,6 +159,7 @@ class ServiceCheck(Part):
 
 def _persistent_classes() -> list[type[Actor[Any]]]:
     """List the persistent classes that this process has imported."""
+    load_lazy_imports()
     found: dict[type[Actor[Any]], None] = {}
     pending: list[type[Actor[Any]]] = [Actor]
     while pending:

@@ -24,6 +24,7 @@ from effactor._internal.attributes import (
     undeclared_attributes,
 )
 from effactor._internal.declared import NO_DEFAULT, DeclaredField, declared_fields
+from effactor._internal.lazy_imports import resolving
 from effactor._internal.quoting import class_of, names_in_repr
 from effactor._internal.subclasses import (
     BASES,
@@ -160,7 +161,7 @@ def _is_constant(factory: Any) -> bool:
     `list` and `lambda: [1]` do, but `date.today` does not.
     """
     if type(factory) is FunctionType:
-        variables = vars(builtins) | factory.__globals__
+        variables = resolving(vars(builtins) | factory.__globals__)
         unknown_names = set(factory.__code__.co_names)
         for name in factory.__code__.co_names:
             used = variables.get(name)

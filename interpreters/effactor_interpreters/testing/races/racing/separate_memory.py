@@ -28,6 +28,7 @@ from typing import Any, Final, TypeAlias
 from effactor._internal.quoting import class_of
 from effactor_interpreters.fibers.diagnosis.user_code import is_user_file
 from effactor_interpreters.simulation.exploration.trials import without_gc
+from effactor_interpreters.storage.lazy_user_imports import load_lazy_imports
 
 _Holder: TypeAlias = Any
 """An object of any class, whose contents `_contents_of` can read."""
@@ -67,6 +68,7 @@ class SeparateMemory:
 
 def _holders_of_user() -> list[_Holder]:
     """Find the objects that hold the user's variables."""
+    load_lazy_imports()  # a module that a request loads would be shared
     modules = {name: each for name, each in list(sys.modules.items()) if _is_user_module(each)}
     pending: list[_Holder] = [vars(each) for each in modules.values()]
     classes: set[int] = set()

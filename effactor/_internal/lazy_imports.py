@@ -1,0 +1,61 @@
+"""Reads the variables of a module as its own code does, which resolves Python 3.15's `lazy import`.
+
+A module's dict holds a placeholder for such a name until its first use. So all code that looks at
+the values in `__globals__`, `f_globals` or `vars(module)` goes through `resolving`.
+
+Invariant: an import that fails raises nothing here. Its name keeps the placeholder, which no check
+knows, and the user's code gets the error when it uses that name.
+"""
+
+from __future__ import annotations
+
+import sys
+import types
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from typing import Any, Final, final, override
+
+_PLACEHOLDER: Final[Any] = getattr(types, "LazyImportType", None)
+HAS_LAZY_IMPORTS: Final = _PLACEHOLDER is not None
+
+
+def resolving(variables: Mapping[str, Any]) -> Mapping[str, Any]:
+    """Return a view of a module's *variables* in which a lazy import has its value."""
+    return _ResolvingView(variables) if HAS_LAZY_IMPORTS else variables
+
+
+def lazy_names() -> set[str]:
+    """Return the dotted names that `lazy` statements have mentioned, and that may be unloaded."""
+    return set(getattr(sys, "lazy_modules", ()))
+
+
+@final
+class _ResolvingView(Mapping[str, Any]):
+    def __init__(self, variables: Mapping[str, Any]) -> None:
+        self._variables = variables
+
+    @override
+    def __getitem__(self, name: str) -> Any:
+        if name not in self._variables:
+            return self._submodule(name)
+        value = self._variables[name]
+        if type(value) is _PLACEHOLDER:
+            with suppress(Exception):
+                return value.resolve()
+        return value
+
+    def _submodule(self, name: str) -> object:
+        """Load the `models` of `lazy import shop.models`, for which `shop` has no placeholder."""
+        package = self._variables.get("__name__")
+        if type(package) is str and f"{package}.{name}" in getattr(sys, "lazy_modules", ()):
+            with suppress(Exception):
+                return getattr(sys.modules[package], name)
+        raise KeyError(name)
+
+    @override
+    def __iter__(self) -> Iterator[str]:
+        return iter(list(self._variables))  # an import may add a variable
+
+    @override
+    def __len__(self) -> int:
+        return len(self._variables)
