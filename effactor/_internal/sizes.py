@@ -174,8 +174,15 @@ def _fields_getter(cls: Any, names: tuple[str, ...]) -> Callable[[Any], Iterable
         extras = [content for _name, content in pydantic_extras(instance)]
         return [getattr(instance, name, None) for name in names] + extras
 
+    def of_model(model: Any) -> Iterable[object]:
+        variables: dict[str, object] = model.__dict__
+        has_only_fields = len(variables) == len(names) and not model.__pydantic_extra__
+        return variables.values() if has_only_fields else one_by_one(model)
+
+    if hasattr(cls, "__pydantic_extra__"):
+        return of_model
     # `attrgetter` is much quicker, but returns a tuple only for several names.
-    if len(names) <= 1 or hasattr(cls, "__pydantic_extra__"):
+    if len(names) <= 1:
         return one_by_one
     get_all = attrgetter(*names)
 

@@ -32,7 +32,12 @@ from effactor.programs._type_hints import format_type
 from effactor.topics._details import Changed, Comparison, with_details, written
 from effactor.topics._errors import Undecodable, Unencodable
 from effactor.topics._metadata import DETAILS
-from effactor.topics._reasons import NO_SENTINELS, decoding_error, explain_change, explain_codec_error
+from effactor.topics._reasons import (
+    NO_SENTINELS,
+    decoding_error,
+    explain_change,
+    explain_codec_error,
+)
 from effactor.topics._renames import NO_RENAMES, Renames
 
 if TYPE_CHECKING:
@@ -341,16 +346,27 @@ class Codec:
 
         The details are not applied to that copy.
 
-        *decoded* has unchanged copies by their JSON, which we then need not decode again.
+        *decoded* has unchanged copies by their JSON, which we then need not decode again. Without
+        *decoded*, the caller needs no copy, and may get None instead.
         """
-        writers, read, write_if_small = self._formats[name]
+        writers, read, write_if_small, is_exact = self._formats[name]
         # A value that was written within a small budget need not be measured.
         small = None if write_if_small is None else write_if_small(message)
         if small is not None and max_bytes is not None and len(small) > max_bytes:
             small = None
+        if small is not None and is_exact is not None:
+            try:
+                if is_exact(message):
+                    if decoded is None:
+                        return small, b"", None
+                    return small, b"", decoded[small] if small in decoded else read(small)
+            except MemoryError:
+                raise
+            except Exception:  # noqa: S110 - the loop below explains it
+                pass
         is_measured = False
         # If all encoders fail, we report the first one's error. That is usually msgspec's error,
-        # which has the most detail.
+        # which has the most detail. Only a reason that names a way out replaces it.
         first_reason = ""
         cause: Exception | None = None
         for write in writers:
@@ -367,6 +383,8 @@ class Codec:
                     return data, written(details) if details else b"", copy
                 except Changed as change:
                     reason = explain_change(message, copy, change)
+                    if change.way_out:
+                        first_reason = reason
             except MemoryError, Unencodable:
                 # Pass these errors on unchanged. An `Unencodable` comes from a nested `encode` call
                 # for the value inside a `TopicEnvelope`, and already describes the problem.

@@ -5,7 +5,7 @@ bare `Event`, and it ignores which fields of a model were set. So the sender com
 with the classes. A difference is either a detail, or a reason to refuse the message.
 
 Details travel beside the JSON, which other programs read, and the receiver applies them to what it
-has decoded. They are JSON too, in a tree that follows the message, without the parts that need none:
+has decoded. They are JSON too, in a tree that follows the message, for the parts that need some:
 
     a model         {"$unset": ["phone"], "$set": ["excluded_field"], "address": DETAIL}
     other fields    {"price": DETAIL}; "default" if the field had its default, of another class
@@ -31,15 +31,15 @@ Rejected:
 
 from __future__ import annotations
 
-import json
 from collections import deque
 from collections.abc import Callable, Collection, Container, Iterable, Mapping
 from contextlib import suppress
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
 from enum import Enum
-from functools import partial
-from itertools import chain, repeat
+from functools import cache, partial
+from importlib import import_module
+from itertools import chain, islice, repeat
 from keyword import iskeyword
 from types import NoneType
 from typing import TYPE_CHECKING, Any, Final, TypeAlias, final
@@ -65,7 +65,7 @@ Detail: TypeAlias = Any
 Compare: TypeAlias = Callable[[Any, Any], Detail]
 """Returns the details of a sent part, given its decoded copy. It raises `Changed`."""
 
-_ENCODER: Final = json.JSONEncoder(separators=(",", ":"), check_circular=False)
+_FIELDS_SET: Final = "__pydantic_fields_set__"
 _UNSET: Final = "$unset"
 _SET: Final = "$set"
 _EXTRA: Final = "$extra"
@@ -80,8 +80,8 @@ _NUMBERS: Final[dict[str, type[int]]] = {
 # For two values of one of these classes, `==` says enough.
 _PLAIN: Final = frozenset({str, int, float, bool, NoneType, bytes, date, timedelta})
 
-# We generate a function for each class with fields, as `dataclasses` does for `==`. With a loop
-# over the fields, encoding takes about a third longer.
+# We generate a function for each class with fields, as `dataclasses` does for `==`. A loop with
+# `getattr` would be slower, and the sender of each message pays for it.
 _COMPARE: Final = """
 def compare(sent, arrived):
     details = None
@@ -142,7 +142,7 @@ class Comparison:
             return _whole
         if issubclass(cls, Enum):
             return _members
-        if hasattr(cls, "__pydantic_fields_set__"):
+        if hasattr(cls, _FIELDS_SET):
             return self._for_model(cls)
         if declared_fields(cls) is not None:
             return self._for_fields(cls, _attribute, self._check_of_attributes(cls))
@@ -229,7 +229,7 @@ class Comparison:
         covered = 0  # the number of items in `runs`
         index = -1  # for a short list, `enumerate` or `zip` would take as long as the whole loop
         for one in sent:
-            index += 1  # noqa: SIM113
+            index += 1
             other = arrived[index]
             cls = type(one)
             if cls is not type(other):
@@ -449,8 +449,14 @@ def _is_equal(one: object, other: object) -> bool:
 
 
 def written(details: Detail) -> bytes:
-    """Return the JSON of *details*, which is ASCII."""
-    return _ENCODER.encode(details).encode()
+    """Return the JSON of *details*."""
+    data: bytes = _json().encode(details)
+    return data
+
+
+@cache
+def _json() -> Any:
+    return import_module("msgspec.json")  # an extra, which a codec has loaded by now
 
 
 # ---------------------------------------------------------------- the receiver
@@ -458,21 +464,21 @@ def written(details: Detail) -> bytes:
 
 def with_details(message: object, details: bytes, renames: Renames) -> Any:
     """Apply the JSON *details* to a message that has just been decoded, and return the result."""
-    return _restored(message, json.loads(details), renames)
+    return _restored(message, _json().decode(details), renames)
 
 
 def _restored(value: Any, detail: Detail, renames: Renames) -> Any:
+    is_only_unset = type(detail) is dict and len(detail) == 1 and _UNSET in detail
+    if is_only_unset and not renames.fields and (are_set := getattr(value, _FIELDS_SET, None)):
+        are_set.difference_update(detail[_UNSET])  # the usual detail, which needs nothing below
+        return value
     cls = class_of(value)
     if cls in UNWRAP:
         return cls(_restored(UNWRAP[cls](value), detail, renames))
     if type(detail) is str:
         return _restored_scalar(value, detail)
     if type(detail) is list and cls in (list, tuple, deque):
-        details = chain(_expanded(detail), repeat(None))
-        items = [
-            _restored(item, each, renames) if each else item
-            for item, each in zip(value, details, strict=False)
-        ]
+        items = _restored_items(list(value), detail, renames)
         return deque(items, value.maxlen) if cls is deque else cls(items)
     if type(detail) is not dict:
         return value
@@ -485,6 +491,15 @@ def _restored(value: Any, detail: Detail, renames: Renames) -> Any:
     if issubclass(cls, Mapping):
         return _restored_mapping(value, detail, renames)
     return value
+
+
+def _restored_items(items: list[Any], runs: Detail, renames: Renames) -> list[Any]:
+    indexes = iter(range(len(items)))
+    for count, detail in runs:
+        for index in islice(indexes, count):
+            if detail:
+                items[index] = _restored(items[index], detail, renames)
+    return items
 
 
 def _restored_scalar(value: Any, detail: str) -> Any:
@@ -507,11 +522,7 @@ def _restored_fields(value: Any, details: dict[str, Detail], renames: Renames) -
             )
             for name, detail in details.items()
         }
-    is_model = hasattr(cls, "__pydantic_fields_set__")
-    if is_model and _UNSET in details:
-        value.__pydantic_fields_set__.difference_update(details[_UNSET])
-        if len(details) == 1:
-            return value
+    is_model = hasattr(cls, _FIELDS_SET)
     restored: dict[str, object] = {}
     for field in declared_fields(cls) or ():
         if detail := details.get(field.name):
@@ -520,6 +531,7 @@ def _restored_fields(value: Any, details: dict[str, Detail], renames: Renames) -
             restored[field.name] = field.default if is_default else _restored(part, detail, renames)
     if is_model:
         vars(value).update(restored)
+        value.__pydantic_fields_set__.difference_update(details.get(_UNSET, ()))
         value.__pydantic_fields_set__.update(vars(value).keys() & details.get(_SET, ()))
         value.__pydantic_extra__ = _restored(value.__pydantic_extra__, details.get(_EXTRA), renames)
     elif issubclass(cls, tuple):

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias
 from effactor._internal.declared import declared_fields
 from effactor._internal.fields import fields, hidden_names_of
 from effactor._internal.quoting import class_of, error_text, one_line, outlined, quoted, text_of
+from effactor._internal.standard_types import is_sentinel
 from effactor.topics._errors import Undecodable
 
 if TYPE_CHECKING:
@@ -40,6 +41,7 @@ class _Located(NamedTuple):
 
     location: str  # such as `lines[0].price`; "" for the whole message
     value: str
+    is_sentinel: bool
 
 
 def without_input(text: str, value: object) -> str:
@@ -111,6 +113,8 @@ def explain_codec_error(
     if encode is not None and not where and not isinstance(error, RecursionError):
         path = _path_to_failure(message, encode)
     part = _locate(message, path)
+    if part.is_sentinel:
+        text = NO_SENTINELS
     if not part.location:
         return text
     return f"{part.location} is {part.value}: {text}"
@@ -194,4 +198,4 @@ def _locate(message: object, path: Path) -> _Located:
             location += f".{step}"
         part = parts[step]
     value = f"<{type(part).__name__}>" if is_hidden else outlined(part)
-    return _Located(one_line(location.removeprefix("."), 200), value)
+    return _Located(one_line(location.removeprefix("."), 200), value, is_sentinel(part))

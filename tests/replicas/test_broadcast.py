@@ -9,6 +9,7 @@ from contextvars import ContextVar
 from logging.handlers import BufferingHandler
 from typing import TYPE_CHECKING, Any, TypeVar
 
+import pydantic
 import pytest
 from lives import simulated
 from waiting import eventually
@@ -398,3 +399,18 @@ def test_a_search_finds_that_another_system_hears_a_message_later() -> None:
     failure = explore(expects_no_delay, 50, seed=0).failure
     assert failure is not None
     assert "heard an earlier message" in str(failure.error)
+
+
+class Change(pydantic.BaseModel):
+    city: str | None = None
+    phone: str | None = None
+
+
+@on_both
+async def test_a_model_keeps_its_set_fields(url: str) -> None:
+    changes = topic("live.changes", Change)
+    async with systems(2, url) as (sender, receiver):
+        received = receiver.messages(changes)
+        await sender.publish(changes, Change(city="Lyon"))
+        [change] = await take(received, 1)
+    assert change.model_fields_set == {"city"}

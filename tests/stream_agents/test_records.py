@@ -8,12 +8,15 @@ from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta, timezone
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
+import attrs
+import pydantic
 import pytest
 from kafka_servers import new_name
 from waiting import until
 from worlds import WORLDS, in_one_world, marks_of
 
 from effactor.brokers import KafkaBroker, MemoryBroker
+from effactor.errors import Unencodable
 from effactor.stream_agents import App, Event, Record, StreamT
 
 if TYPE_CHECKING:
@@ -208,3 +211,133 @@ async def test_a_wrong_part_of_a_record_is_refused(
         for send in (reads.topic.send, reads.cast, reads.ask):
             with pytest.raises(error, match=re.escape(text)):
                 await send(**valid | arguments)
+
+
+class Change(pydantic.BaseModel):
+    city: str | None = None
+    phone: str | None = None
+
+
+def test_a_model_keeps_its_set_fields_in_an_ask_a_reply_a_group_by_and_a_resent_dead_letter(
+    run: Run,
+) -> None:
+    async def scenario(app: App) -> None:
+        changes = app.topic(f"{app.id}-changes", value_type=Change)
+        seen: list[tuple[set[str], dict[str, bytes | None]]] = []
+
+        @app.agent(changes, name="echoes")
+        async def echoes(stream: StreamT[Change]) -> AsyncIterator[Change]:
+            async for change in stream:
+                yield change
+
+        @app.agent(changes, name="regroups", max_attempts=1)
+        async def _(stream: StreamT[Change]) -> None:
+            async for event in stream.group_by("city").events():
+                seen.append((event.value.model_fields_set, event.headers))
+                if len(seen) == 1:
+                    raise ValueError("not yet")
+
+        async with app:
+            reply = await echoes.ask(Change(city="Lyon"), headers={"tenant": b"a"})
+            assert reply.model_fields_set == {"city"}
+            broker: Any = app._broker
+            letters: list[Any] = []
+
+            async def find_letters() -> list[Any]:
+                letters.extend(each for each in await broker.dead_letters() if app.id in each.group)
+                return letters
+
+            await until(find_letters)
+            await broker.resend(letters[0])
+            await until(lambda: len(seen) == 2)
+        assert seen == [({"city"}, {"tenant": b"a"})] * 2
+
+    run(scenario)
+
+
+def test_a_model_keeps_its_set_fields_in_a_join(run: Run) -> None:
+    async def scenario(app: App) -> None:
+        moves = app.topic(f"{app.id}-moves", value_type=Change)
+        calls = app.topic(f"{app.id}-calls", value_type=Change)
+        seen: list[list[set[str]]] = []
+
+        @app.agent(moves, name="joins")
+        async def _(stream: StreamT[Change]) -> None:
+            async for pair in (stream & calls.stream()).join(("city", "phone"), within=60):
+                seen.append([change.model_fields_set for change in pair])  # noqa: PERF401
+
+        async with app:
+            await moves.send(value=Change(city="a"))
+            await calls.send(value=Change(phone="a"))
+            await until(lambda: seen)
+        assert seen == [[{"city"}, {"phone"}]]
+
+    run(scenario)
+
+
+@attrs.frozen(cache_hash=True)
+class Shelf:
+    label: str
+
+
+def test_a_restored_table_has_the_set_fields_of_its_models_and_hashable_keys(run: Run) -> None:
+    async def scenario(first: App) -> None:
+        replies: list[object] = []
+        for change in Change(city="Lyon"), Change(phone="1"):
+            app = App(first.id, broker=first._broker)
+            changes = app.topic(f"{app.id}-changes", value_type=Change, partitions=1)
+            last = app.Table("last", type=Change, key_type=Shelf)
+
+            @app.agent(changes, name="keeps")
+            async def keeps(stream: StreamT[Change], last: Any = last) -> AsyncIterator[list[str]]:
+                async for new in stream:
+                    names = [name for key in set(last) for name in last[key].model_fields_set]
+                    last[Shelf("north")] = new
+                    yield names
+
+            async with app:
+                replies.append(await keeps.ask(change))
+        assert replies == [[], ["city"]]
+
+    run(scenario)
+
+
+def test_a_topic_of_str_refuses_a_text_in_the_quotes_of_json_at_both_ends(run: Run) -> None:
+    async def scenario(app: App) -> None:
+        names = app.topic(f"{app.id}-names", value_type=str)
+        texts = app.topic(f"{app.id}-names", value_type="text")
+        seen: dict[str, list[str]] = {"str": [], "text": []}
+
+        @app.agent(names, name="str")
+        async def strict(stream: StreamT[str]) -> None:
+            async for name in stream:
+                seen["str"].append(name)
+
+        @app.agent(texts, name="text")
+        async def _(stream: StreamT[str]) -> None:
+            async for text in stream:
+                seen["text"].append(text)
+
+        advice = 'value_type="json".*value_type="text"'
+        plain = ['"a" or "b"', '"', "", "ann"]
+        async with app:
+            with pytest.raises(Unencodable, match=advice):
+                await names.send(value='"ann"')
+            with pytest.raises(Unencodable, match=advice):
+                await strict.ask('"ann"')
+            for quoted in '"ann"', '"bob"':
+                await texts.send(value=quoted, key="a")
+            for text in plain:
+                await names.send(value=text, key="a")
+            await until(lambda: len(seen["str"]) + len(seen["text"]) == 10)
+            broker: Any = app._broker
+
+            async def has_both() -> bool:
+                return len(await broker.dead_letters(names.name)) == 2
+
+            await until(has_both)
+            letters = await broker.dead_letters(names.name)
+        assert seen == {"str": plain, "text": ['"ann"', '"bob"', *plain]}
+        assert all(re.search(advice, letter.reason) for letter in letters)
+
+    run(scenario)

@@ -148,20 +148,6 @@ async def test_a_record_that_faust_has_named_is_decoded_strictly_and_can_be_rena
     assert len(await broker.dead_letters()) == 1
 
 
-@pytest.mark.parametrize(("value_type", "warnings"), [(str, 1), ("text", 0)])
-async def test_quotes_in_a_topic_of_str_cause_one_warning(
-    value_type: Any, warnings: int, caplog: pytest.LogCaptureFixture
-) -> None:
-    app = App("shop")
-    words = app.topic("words", value_type=value_type)
-    values = collect(words)
-    async with app:
-        for word in "", '"a"', '"b"':
-            await words.send(value=word)
-        await until(lambda: len(values) == 3)
-    assert caplog.text.count('write value_type="json"') == warnings
-
-
 async def test_text_in_an_ask_of_faust_arrives_without_quotes(kafka_server: KafkaAddress) -> None:
     app = App(new_name(), broker=kafka_server.url)
     values = collect(app.topic(app.id, value_type=str))

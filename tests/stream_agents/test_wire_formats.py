@@ -39,6 +39,7 @@ ROOT: Final = Path(__file__).parents[2]
 REFUSED: Final = "refused"
 UNTYPED: Final = ("value_type=None", "value_type='json'")
 CLASS_NAME: Final = re.compile(rb',"__faust":\{"ns":"[\w.]+"\}')
+JSON_STRING: Final = re.compile(r'"([^"\\\x00-\x1f]|\\["\\/bfnrt]|\\u[0-9a-fA-F]{4})*"')
 
 
 class Row(NamedTuple):
@@ -209,10 +210,16 @@ def declared_class(sample: Sample) -> Any:
     return classes.get(declared) or get_origin(declared) or declared
 
 
+def is_string_in_json(text: object) -> bool:
+    return type(text) is str and JSON_STRING.fullmatch(text) is not None
+
+
 def can_be_sent(sample: Sample) -> bool:
     item = sample.item
     cls = declared_class(sample)
     if type(item) is dict and json.loads(json.dumps(item)) != item:
+        return False
+    if sample.topic == "value_type=str" and is_string_in_json(item):
         return False
     return item is None or type(item) is cls or (cls is object and type(item) is not bytes)
 
@@ -243,6 +250,8 @@ def expected_from_faust(outcome: Outcome) -> str | None:
         case "key_type=None":
             return on_purpose("An untyped key is text.", data.decode(errors="surrogateescape"))
         case "value_type=str" if not data.startswith(b"\xff"):
+            if is_string_in_json(data.decode()):
+                return REFUSED
             return on_purpose("Text is not JSON.", data.decode())
         case "value_type=bytes":
             return on_purpose("Bytes are not JSON.", data)
@@ -314,4 +323,4 @@ def test_the_table_of_differences_is_true(outcomes: list[Outcome], row: Row) -> 
         "round trip": (outcome.faust_read, outcome.through_kafka),
     }[row.where]
     assert with_faust == row.faust.replace("shop.", "stream_agents.wire_samples.")
-    assert with_effactor == show(evaluate(row.effactor))
+    assert with_effactor == (REFUSED if row.effactor == REFUSED else show(evaluate(row.effactor)))

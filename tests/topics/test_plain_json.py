@@ -227,7 +227,7 @@ class Masked(bytes):
 
 
 def test_a_subclass_is_written_as_its_builtin_value_whatever_it_overrides() -> None:
-    assert written(bytes, Masked(b"a")) == written(bytes, b"a")
+    assert written(Masked, Masked(b"a")) == written(bytes, b"a")
 
 
 def test_functions_replace_the_fields_of_a_class_also_inside_a_message() -> None:

@@ -15,7 +15,12 @@ from effactor._internal.quoting import outlined
 from effactor.programs._program import Pure
 from effactor.programs._structure import slotted
 from effactor.programs._type_hints import format_type
-from effactor.stream_agents._records.decoding import AMBIGUOUS_TEXT, SKIPPED, EventDecoder, is_json_string
+from effactor.stream_agents._records.decoding import (
+    AMBIGUOUS_TEXT,
+    SKIPPED,
+    EventDecoder,
+    is_json_string,
+)
 from effactor.stream_agents._records.keys import ANY_BYTES, event_key_from, is_key_type, key_text
 from effactor.stream_agents._records.models import Record
 from effactor.stream_agents._records.outgoing import (

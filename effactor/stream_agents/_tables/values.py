@@ -135,7 +135,7 @@ class ValueCodec:
 
         That object is new, unless the JSON is that of *spare*, an earlier result of this method.
         """
-        decoded = None if spare is None else {b"[%b]" % spare[0]: [spare[1]]}
+        decoded = {} if spare is None else {b"[%b]" % spare[0]: [spare[1]]}
         try:
             data, details, copies = self._codec._round_trip(
                 "list", [value], self._comparison, None, decoded

@@ -12,6 +12,7 @@ own: for unions of classes, registered types, secrets, and floats that are not f
 * `records`: dataclasses, attrs, structs, named tuples, typed dicts, exceptions; unknown keys
 * `former_fields`: renames, removes and converts the keys of an object, as `renames=` says
 * `pydantic_types`: models, secrets and pydantic's other types
+* `exact`: tells without decoding that a value arrives as it left
 * `unions`: which member some data is, and when `"$type"` is written
 * `signal_types`: converts the value of a signal to the type that `free_wait_for_signal` declares
 

@@ -37,6 +37,7 @@ from effactor.actors._methods import is_method_message
 from effactor.programs._type_hints import arguments_of
 from effactor.topics._json import containers, pydantic_types, records, scalars
 from effactor.topics._json.containers import Variant
+from effactor.topics._json.exact import exact_test
 from effactor.topics._json.former_fields import FormerKeySearch
 from effactor.topics._json.shape import Data, Shape, all_shapes, parse, serialize
 from effactor.topics._json.unions import Union
@@ -79,11 +80,14 @@ class JsonFormat(NamedTuple):
             it, the codec tries the next.
         read: Decodes the output of any of the writers.
         write_if_small: Like the first writer, but returns None if that would fail or write much.
+        is_exact: Tells that the first writer and `read` keep a value as it is. It may be false for
+            any value, or raise.
     """
 
     writers: tuple[Callable[[Any], bytes], ...]
     read: Callable[[bytes], Any]
     write_if_small: Callable[[Any], bytes | None] | None = None
+    is_exact: Callable[[Any], bool] | None = None
 
 
 class Formats:
@@ -120,7 +124,7 @@ class Formats:
         def read(text: bytes) -> Any:
             return general.read(text) if search.may_find_in(text) else fastest.read(text)
 
-        return fastest._replace(read=read)
+        return fastest._replace(read=read, is_exact=None)
 
     def shape_of(self, annotation: Any) -> Shape:
         """Return the converter for *annotation*, preferring any registered custom functions."""
@@ -281,6 +285,10 @@ class _Alias(Shape):
         return (self._shape,)
 
     @override
+    def resolved(self) -> Shape:
+        return self._shape
+
+    @override
     def is_known_to_msgspec(self) -> bool:
         """Return False if the alias contains itself, other than through a class with fields.
 
@@ -342,7 +350,7 @@ def _fastest_format(annotation: Any, shape: Shape, general: JsonFormat) -> JsonF
             except Exception:
                 raise error from None
 
-    return JsonFormat(writers, read, _write_if_small)
+    return JsonFormat(writers, read, _write_if_small, exact_test(shape.resolved()))
 
 
 def _write_if_small(value: Any) -> bytes | None:

@@ -72,6 +72,8 @@ class PydanticModel(WithFields):
     @override
     def write(self, value: Any) -> Data:
         self.check_class(value)
+        if not self.own_fields:
+            return value.model_dump(mode="json", by_alias=True, round_trip=True)
         written: dict[str, Data] = {}
         for field in self.own_fields:
             # Our conversion can fail if a validator has changed the value's type. In that case,

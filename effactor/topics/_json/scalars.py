@@ -124,8 +124,6 @@ class Undeclared(Shape):
 
 
 def _refuse_undeclared(value: object) -> None:
-    if is_sentinel(value):
-        raise TypeError(NO_SENTINELS)
     raise TypeError(f"its type is not declared; annotate it as {type(value).__name__}")
 
 

@@ -58,6 +58,10 @@ class Shape(ABC):
         """Return the directly nested shapes, such as the shape of a list's items."""
         return ()
 
+    def resolved(self) -> Shape:
+        """Return the shape of an alias's value. Any other shape returns itself."""
+        return self
+
     @cached_property
     def former_keys(self) -> FormerKeys | None:
         """The keys from earlier versions of the class; None unless `renames=` has its fields."""

@@ -1,0 +1,150 @@
+"""Generates a test that shows, without decoding, that a value arrives as it left.
+
+That holds if msgspec writes and reads the value, each part has exactly its declared class, and
+reading runs no code of the user. The test takes a third of the time of decoding and comparing. It
+may be false for any value, which `_details` then compares with a decoded copy.
+"""
+
+from __future__ import annotations
+
+from datetime import UTC, date, datetime
+from decimal import Decimal
+from keyword import iskeyword
+from types import MemberDescriptorType, NoneType
+from typing import TYPE_CHECKING, Any, Final, final
+from uuid import UUID
+
+from effactor._internal.attributes import members_of, slots_of
+from effactor.topics._json import containers, records, scalars
+from effactor.topics._json.unions import Union
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable
+
+    from effactor.topics._json.shape import Shape
+
+# What must hold for a scalar besides its class.
+_SCALARS: Final[dict[type[Any], str]] = {
+    **dict.fromkeys((NoneType, bool, int, str, bytes, date, UUID, Decimal), ""),
+    float: " and part - part == 0.0",  # it is finite
+    datetime: " and not part.fold and (part.tzinfo is None or part.tzinfo is UTC)",
+}
+_OF_JSON: Final = frozenset({NoneType, bool, int, str})
+
+
+def exact_test(shape: Shape) -> Callable[[Any], bool]:
+    """Return the test for a type that msgspec writes and reads. The test may raise anything."""
+    source = _Source()
+    name = source.function_for(shape)
+    exec("\n".join(source.lines), source.names)  # noqa: S102 - it has only the names of fields
+    test: Callable[[Any], bool] = source.names[name]
+    return test
+
+
+@final
+class _Source:
+    """The source of functions that test the variable `part`."""
+
+    def __init__(self) -> None:
+        self.lines: list[str] = []
+        self.names: dict[str, Any] = {"UTC": UTC, "are_json": _are_json}
+        self._functions: dict[Shape, str] = {}
+
+    def function_for(self, shape: Shape) -> str:
+        """Define the function for *shape*, and return its name."""
+        if shape not in self._functions:
+            name = self._functions[shape] = f"test_{len(self._functions)}"
+            body = self._fields(shape) if _has_plain_fields(shape) else self._statements(shape)
+            self.lines += [f"def {name}(part):", *_indented([*body, "return True"])]
+        return self._functions[shape]
+
+    def _fields(self, shape: Any) -> list[str]:
+        lines = [f"if type(part) is not {self._name_of(shape.cls)}: return False", "whole = part"]
+        if shape.cls.__dictoffset__:  # it may have attributes that are no fields
+            count = len(shape.fields) - len(slots_of(shape.cls))
+            lines.append(f"if len(whole.__dict__) != {count}: return False")
+        for field in shape.fields:
+            lines += [f"part = whole.{field.name}", *self._statements(field.shape)]
+        return lines
+
+    def _statements(self, shape: Shape) -> list[str]:
+        """Return statements that return False unless `part` is exact. They may assign to it."""
+        if not _is_container(shape):
+            return [f"if not ({self._expression(shape)}): return False"]
+        lines = [f"if type(part) is not {self._name_of(shape.cls)}: return False"]
+        *keys, item = shape.parts()
+        if keys:
+            lines += ["for key, part in part.items():", "    if type(key) is not str: return False"]
+        else:
+            lines.append("for part in part:")
+        return [*lines, f"    if not ({self._expression(item)}): return False"]
+
+    def _expression(self, shape: Shape) -> str:
+        shape = shape.resolved()
+        cls = self._name_of(shape.cls)
+        if isinstance(shape, scalars.Scalar) and shape.cls in _SCALARS:
+            return f"type(part) is {cls}{_SCALARS[shape.cls]}"
+        if isinstance(shape, scalars.EnumMembers):
+            members = self._name_of(dict(shape.cls.__members__))
+            return f"type(part) is {cls} and {members}.get(part._name_) is part"
+        if isinstance(shape, scalars.Undeclared):
+            return "are_json((part,))"
+        if isinstance(shape, Union):
+            return " or ".join(map(self._expression, shape.parts()))
+        if _is_container(shape) or _has_plain_fields(shape):
+            return f"{self.function_for(shape)}(part)"
+        return "False"
+
+    def _name_of(self, value: object) -> str:
+        name = f"value_{len(self.names)}"
+        self.names[name] = value
+        return name
+
+
+def _indented(lines: list[str]) -> list[str]:
+    return [f"    {line}" for line in lines]
+
+
+def _is_container(shape: Shape) -> bool:
+    """Return whether *shape* is a list, a tuple of any length, or a dict with keys of `str`."""
+    if type(shape) is containers.Entries:
+        key, _ = shape.parts()
+        return isinstance(key, scalars.Undeclared) or (
+            isinstance(key, scalars.Scalar) and key.cls is str
+        )
+    return type(shape) is containers.Array and shape.cls in (list, tuple)
+
+
+def _has_plain_fields(shape: Shape) -> bool:
+    """Return whether *shape* is a dataclass or a struct of which msgspec only sets the fields."""
+    if type(shape) is not records.Dataclass and type(shape) is not records.Struct:
+        return False
+    if hasattr(shape.cls, "__attrs_attrs__"):
+        return False
+    members = members_of(shape.cls)
+    names = [field.name for field in shape.fields]
+    for name in names:
+        member = type(members.get(name))
+        is_computed = hasattr(member, "__get__") and member is not MemberDescriptorType
+        if is_computed or not name.isidentifier() or iskeyword(name):
+            return False
+    has_only_fields = slots_of(shape.cls).keys() <= set(names)
+    runs_code = "__post_init__" in members or type(members["__new__"]) is staticmethod
+    return has_only_fields and not runs_code
+
+
+def _are_json(parts: Iterable[Any]) -> bool:
+    """Return whether all *parts* consist of JSON's own types, without any subclass."""
+    for part in parts:
+        cls: type = type(part)
+        if cls in _OF_JSON or (cls is float and part - part == 0.0):
+            continue
+        if cls is dict:
+            for key in part:
+                if type(key) is not str:
+                    return False
+            if not _are_json(part.values()):
+                return False
+        elif cls is not list or not _are_json(part):
+            return False
+    return True
