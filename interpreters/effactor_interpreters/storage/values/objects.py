@@ -140,7 +140,8 @@ def _identical_defaults(layout: Layout) -> list[tuple[str, object]]:
     msgspec's `omit_defaults` dumps a field unless it holds the very object that is its default:
     https://jcristharif.com/msgspec/structs.html#omitting-default-values
     """
-    if not (layout.is_struct and layout.cls.__struct_config__.omit_defaults):
+    config = layout.cls.__struct_config__ if layout.is_struct else None
+    if config is None or not (config.omit_defaults or config.repr_omit_defaults):
         return []
     defaults = [(name, field.default) for name, field in layout.fields.items()]
     return [
