@@ -23,8 +23,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Protocol, cast, final
 
 from effactor.programs._program import Pure
-from effactor_interpreters.fibers.fork_and_join import ForkWait
-from effactor_interpreters.fibers.frames import branches_of
+from effactor_interpreters.fibers.fork_and_join import awaited_fibers
 from effactor_interpreters.fibers.signal_order import MAX_TURNS
 
 if TYPE_CHECKING:
@@ -87,7 +86,7 @@ class LastTurns:
 
 def _only_ending(fibers: list[Fiber]) -> list[object]:
     """Return the waits of *fibers* if an interrupt would shorten none, as for a race's losers."""
-    waits: list[object] = [each.pending for each in fibers if not _awaited_fibers(each)]
+    waits: list[object] = [each.pending for each in fibers if not awaited_fibers(each)]
     return waits if all(getattr(wait, "is_ending", False) for wait in waits) else []
 
 
@@ -99,12 +98,6 @@ def _has_result(fiber: Fiber) -> bool:
     return getattr(fiber.pending, "has_result", False)
 
 
-def _awaited_fibers(fiber: Fiber) -> list[Fiber]:
-    if isinstance(fiber.pending, ForkWait):
-        return [fiber.pending.forked.fiber]
-    return list(branches_of(fiber.pending))
-
-
 def _fibers_inside(root: Fiber) -> list[Fiber]:
     """Return *root*, its branches and its forks at any depth, unless they have ended."""
     found: dict[Fiber, None] = {}
@@ -113,6 +106,6 @@ def _fibers_inside(root: Fiber) -> list[Fiber]:
         fiber = remaining.pop()
         if fiber.outcome is None and fiber not in found:
             found[fiber] = None
-            remaining += _awaited_fibers(fiber)
+            remaining += awaited_fibers(fiber)
             remaining += (fork.fiber for scope in fiber.scopes() for fork in scope.members)
     return list(found)

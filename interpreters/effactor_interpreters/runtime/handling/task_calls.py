@@ -12,12 +12,14 @@ from __future__ import annotations
 import asyncio
 from asyncio import CancelledError, iscoroutine, isfuture
 from dataclasses import dataclass
+from types import CoroutineType
 from typing import TYPE_CHECKING, Any, Final, final
 
 from effactor._internal.shown_errors import get_logger
 from effactor._steps.scopes import get_current_scope
-from effactor.programs._call import error_of_unrun_step
+from effactor.programs._call import Call, error_of_unrun_step
 from effactor.programs._exits import Interrupted
+from effactor.programs._names import name_of_function
 from effactor_interpreters.fibers.attempts import keep_key
 from effactor_interpreters.fibers.fiber import describe_without_text
 from effactor_interpreters.fibers.outcomes import OperationFailed
@@ -64,6 +66,11 @@ class TaskCall:
     def has_result(self) -> bool:
         """Whether the task, or the thread that it waits for, has ended. See `EndingWait`."""
         return self.task.done() or (self._call is not None and self._call.has_thread_ended)
+
+    @property
+    def coroutine(self) -> object:
+        """What the task runs, for the traceback of a timeout. None for a plain future."""
+        return self.task.get_coro() if isinstance(self.task, asyncio.Task) else None
 
     def after_end(self, callback: Callable[[], object]) -> None:
         self.task.add_done_callback(lambda _: callback())
@@ -118,16 +125,21 @@ def await_in_task(
     *operation* describes the wait in reports. If the fiber is interrupted, `call.is_cancelled` is
     set.
     """
-    if isfuture(awaitable):  # a future needs no task
+    scope = get_current_scope()
+    is_native = type(awaitable) is CoroutineType  # quicker than `isfuture` and `iscoroutine`
+    if not is_native and isfuture(awaitable):  # a future needs no task
         task: asyncio.Future[Any] = awaitable
     else:
         # `create_task` accepts only coroutines, so wrap other awaitables. Do not wrap a coroutine:
         # if the wrapper were cancelled before starting, Python would warn that the inner coroutine
         # was never awaited.
-        work = awaitable if iscoroutine(awaitable) else as_coroutine(awaitable)
+        work: Any = awaitable if is_native or iscoroutine(awaitable) else as_coroutine(awaitable)
         system = fiber.owner.system
         task = call_within(system, system.loop.create_task, work)
-    scope = get_current_scope()
+        if type(operation) is Call:
+            # Not `create_task(name=...)`, which a user's task factory need not accept.
+            run = scope.key if scope is not None and scope.is_stored else fiber.owner.full_path
+            task.set_name(f"{name_of_function(operation.function)} in {run}")
     if scope is not None and scope.execution is not None:
         scope.execution.on_call_started(task)
     waiting = TaskCall(fiber, operation, task, call)

@@ -120,7 +120,7 @@ class TimeSlice:
         # Check whether the asking asyncio task has changed. An ask from inside a handler is not a
         # change: `task` is then an actor instead of a `Future`, and its time is charged to the task
         # that called the handler.
-        if task is not self._asker() and isinstance(task, Future):
+        if task is not self._asker() and issubclass(type(task), Future):
             # Use a weak reference, so that we do not keep a finished task and its result alive.
             self._asker = ref(task)  # pyright: ignore[reportUnknownArgumentType]
             now = self.clock()

@@ -24,7 +24,7 @@ Invariants:
 from __future__ import annotations
 
 import sys
-from asyncio import CancelledError
+from asyncio import CancelledError, Future
 from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any, Final, Generic, Protocol, TypeVar
 
@@ -34,7 +34,7 @@ from effactor_interpreters.runtime.turns.current_task import current_tasks
 from effactor_interpreters.runtime.turns.timeout_blocks import any_is_open, with_block_of
 
 if TYPE_CHECKING:
-    from asyncio import AbstractEventLoop, Future
+    from asyncio import AbstractEventLoop
     from collections.abc import Callable, Generator
     from contextvars import Context
 
@@ -232,6 +232,15 @@ class TurnTaker(Generic[S]):
     """
 
     __slots__ = ("driver", "state", "variables")
+
+    if not TYPE_CHECKING:
+        # `asyncio.format_call_graph` refuses a current task that `isinstance` does not call a
+        # future, and reads who awaits it. A real subclass would make each actor much larger.
+        # These can go once it accepts any task:
+        # https://github.com/python/cpython/blob/v3.14.0/Lib/asyncio/graph.py
+        __class__ = Future
+        _asyncio_awaited_by = None
+        _asyncio_future_blocking = None  # so `asyncio.isfuture` is false
 
     def __init__(self, variables: Context, state: int = IDLE) -> None:
         self.state: int = state
