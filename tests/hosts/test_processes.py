@@ -69,6 +69,32 @@ def runs(pid: int) -> bool:
     return bool(state) and not state.startswith("Z")
 
 
+PAGES = """
+import pydantic
+
+class Page[T](pydantic.BaseModel):
+    item: T
+
+class Folder(pydantic.BaseModel):
+    size: int
+    page: "Page[Folder] | None" = None
+
+class Reader(Actor):
+    def on_receive(self, page):
+        return type(page) is Page[Folder], page.model_dump(exclude_none=True)
+
+async def main():
+    async with ActorSystem() as system:
+        ref = await system.spawn(Reader, dispatcher="process")
+        print(await ref.ask(Folder(size=1, page={"item": {"size": 2}}).page))
+"""
+
+
+def test_a_generic_model_of_a_script_keeps_its_class_and_its_fields(tmp_path: Path) -> None:
+    done = run(script(tmp_path, PAGES + GUARD))
+    assert (done.stdout, done.stderr) == ("(True, {'item': {'size': 2}})\n", "")
+
+
 @pytest.mark.parametrize("has_file", [True, False], ids=["script", "notebook"])
 def test_classes_of_the_main_module_work_and_stay_intact(tmp_path: Path, has_file: bool) -> None:
     typed = [sys.executable, "-u", "-c", ACTORS + DOUBLES + "\nasyncio.run(main())"]

@@ -58,6 +58,7 @@ from effactor.errors import (
     AskTimeout,
     MailboxFull,
     NotStored,
+    Unencodable,
     Unhandled,
 )
 from effactor_interpreters.runtime.persistence import leases
@@ -452,6 +453,8 @@ async def test_what_cannot_travel_fails_only_its_message(system: ActorSystem) ->
         with pytest.raises(TypeError, match=r"cannot be sent to another .*lock.*send plain data"):
             await ref.ask(message)
         await ref.tell(message)
+    with pytest.raises(Unencodable, match=r"Add cannot be encoded: amount\[1\] cannot be sent"):
+        await ref.ask(Add([1, lock]))
     with pytest.raises(TypeError, match="cannot be rebuilt"):
         await ref.ask(Do(lambda _: Broken()))
     assert await ref.ask(Add(1)) == 2

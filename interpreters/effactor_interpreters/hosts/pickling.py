@@ -15,14 +15,18 @@ https://github.com/cloudpipe/cloudpickle/blob/v3.1.3/cloudpickle/cloudpickle.py
 from __future__ import annotations
 
 from contextvars import ContextVar
+from functools import partial
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from effactor._internal.arguments import import_optional
 from effactor._internal.quoting import quoted
 from effactor.actors._ref import ActorRef, Unbound
 from effactor.actors._virtual import Address
+from effactor.topics._errors import unencodable_as
+from effactor.topics._reasons import failing_part
 from effactor_interpreters.hosts.copied_errors import CopiedError, copy_error, rebuild_error
 from effactor_interpreters.hosts.packets import PROTOCOL, PacketWriter, unpack
+from effactor_interpreters.hosts.reductions import of_generic_model, of_instance
 from effactor_interpreters.runtime.asking.streamed_reply import END
 
 if TYPE_CHECKING:
@@ -56,30 +60,42 @@ class Copier:
     def dump(
         self, value: object, *, borrows: bool = False, whole: BaseException | None = None
     ) -> HostPacket:
-        """Pickle a value, or raise a TypeError.
+        """Pickle a value, or raise `Unencodable`.
 
         Args:
             borrows: If true, large mutable buffers are not copied now, but read while being sent.
             whole: An exception in *value* to pickle with its own `__reduce__`, instead of in parts.
         """
+        try:
+            return self._pickled(value, borrows=borrows, whole=whole)
+        except Exception as why:
+            error = why
+        name, part = failing_part(value, error, partial(self._pickled, borrows=True, whole=whole))
+        raise unencodable_as(
+            name,
+            name,
+            f"{part} cannot be sent to another process: {quoted(error)}; send plain data, and "
+            "create locks, files and connections in on_started",
+        )
+
+    def _pickled(self, value: object, *, borrows: bool, whole: BaseException | None) -> HostPacket:
         writer = PacketWriter(borrows=borrows)
         pickler = _Pickler(self, writer, whole)
-        try:
-            # While the pickler writes `value`, it adds the classes that it meets to `new_classes`.
-            # So `new_classes` must come after `value` in the tuple.
-            pickler.dump((value, pickler.new_classes))
-        except Exception as why:
-            raise TypeError(
-                f"a value cannot be sent to another process: {quoted(why)}; send plain data, and "
-                "create locks, files and connections in on_started"
-            ) from None
+        # While the pickler writes `value`, it adds the classes that it meets to `new_classes`.
+        # So `new_classes` must come after `value` in the tuple.
+        pickler.dump((value, pickler.new_classes, pickler.generic_models))
         return writer.packet()
 
     def load(self, packet: HostPacket) -> Any:
         """Unpickle a value, or raise a TypeError."""
         outer = _CURRENT_COPIER.set(self)
         try:
-            value, new_classes = unpack(packet)
+            value, new_classes, generic_models = unpack(packet)
+            if new_classes:
+                # A copied `Folder` with a field of `Page[Folder]` had no fields yet when pydantic
+                # made that class.
+                for model in reversed(generic_models):
+                    model.model_rebuild(force=True)
         except Exception as why:
             raise TypeError(
                 f"a value from another process cannot be rebuilt: {quoted(why)}; its class must be "
@@ -110,6 +126,7 @@ class _Pickler(_CLOUDPICKLE.Pickler):  # type: ignore[misc, name-defined]  # clo
         self._copier = copier
         self._whole = whole
         self.new_classes: ClassTable = {}
+        self.generic_models: list[object] = []
 
     def reducer_override(self, value: Any) -> Any:
         copier = self._copier
@@ -119,6 +136,11 @@ class _Pickler(_CLOUDPICKLE.Pickler):  # type: ignore[misc, name-defined]  # clo
             return _end, ()
         if isinstance(value, BaseException) and value is not self._whole:
             return _error, (copy_error(value, copier),)
+        if reduction := of_generic_model(value):
+            self.generic_models.append(value)
+            return reduction
+        if reduction := of_instance(value):
+            return reduction
         if is_unimportable_class(value):
             # Hosts use negative class numbers, so the numbers chosen by the two processes never
             # collide.

@@ -1,0 +1,31 @@
+"""A generated value arrives from a store or an inbox as it left, or its sender is refused."""
+
+import logging
+
+import pytest
+from arrivals.routes import STORE, check_arrivals, durable_runs, inboxes
+from arrivals.samples import samples
+from effort import seeds
+
+
+async def test_a_few_values_arrive_from_the_format_of_stores():
+    await check_arrivals(STORE, samples(range(20)))
+
+
+@pytest.mark.search
+async def test_values_arrive_from_the_format_of_stores():
+    await check_arrivals(STORE, samples(seeds(600)))
+
+
+@pytest.mark.search
+async def test_values_arrive_from_the_steps_of_durable_runs(tmp_path, caplog):
+    caplog.set_level(logging.CRITICAL)
+    async with durable_runs(tmp_path / "runs.db") as route:
+        await check_arrivals(route, samples(seeds(60)))
+
+
+@pytest.mark.search
+async def test_values_arrive_in_an_inbox_of_their_type(caplog):
+    caplog.set_level(logging.CRITICAL)
+    async with inboxes() as route:
+        await check_arrivals(route, samples(seeds(100)))

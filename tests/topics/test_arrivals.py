@@ -1,0 +1,29 @@
+"""A generated value arrives from a topic or from Redis as it left, or its sender is refused."""
+
+import logging
+
+import pytest
+from arrivals.routes import TOPIC, check_arrivals, redis_mailboxes, text_topics
+from arrivals.samples import samples, texts
+from effort import seeds
+
+
+async def test_a_few_values_arrive_from_a_codec():
+    await check_arrivals(TOPIC, samples(range(20)))
+
+
+@pytest.mark.search
+async def test_values_arrive_from_a_codec():
+    await check_arrivals(TOPIC, samples(seeds(600)))
+
+
+async def test_a_text_in_json_does_not_arrive_with_its_quotes(caplog):
+    caplog.set_level(logging.CRITICAL)
+    async with text_topics() as route:
+        await check_arrivals(route, texts())
+
+
+@pytest.mark.parametrize("count", [60, pytest.param(100, marks=pytest.mark.campaign)])
+async def test_values_arrive_as_messages_and_replies_on_redis(redis_server, count):
+    async with redis_mailboxes(redis_server.url) as route:
+        await check_arrivals(route, samples(seeds(count)))
