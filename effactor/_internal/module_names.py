@@ -74,8 +74,12 @@ def name_of_script(variables: Mapping[str, object]) -> str:
     name: str = getattr(variables.get("__spec__"), "name", "__main__")
     if name != "__main__":  # it was started with `python -m`
         return name.removesuffix(".__main__")
-    file = variables.get("__file__") or "__main__"
-    file_name = str(file).replace("\\", "/").rpartition("/")[2]
+    return _module_in_file(str(variables.get("__file__") or "__main__"))
+
+
+@lru_cache(maxsize=16)  # a store asks for each value that it writes
+def _module_in_file(file: str) -> str:
+    file_name = file.replace("\\", "/").rpartition("/")[2]
     # In the cache of bytecode, the file has a name such as "shop.cpython-311.pyc".
     return re.sub(r"(\.cpython-.*)?\.pyc?$", "", file_name)
 

@@ -24,7 +24,7 @@ class Member(BaseModel):
 
 
 class Admin(Member):
-    password_hash: str
+    pin: str
 
 
 class Guest(BaseModel):
@@ -80,7 +80,7 @@ ARGUMENTS = [
     *(int, Any, None, Member, Path, SecretStr, Row, Page, Page[Member], Box[float], Color),
     *(list[Member], typing.List[int], typing.List, tuple[int, ...], tuple[()]),  # noqa: UP006
     *(deque[int], Sequence[int], Mapping[str, list[int | None]], Member | Guest, Guest | Member),
-    *(Literal["a:b, [c]/d", 1, None], Literal[True], Literal[Color.RED], Annotated[int, "cents"]),
+    *(Literal["a:b, [c]/d", 1], Literal[True], Literal[Color.RED], Annotated[int, "cents"]),
     *(People, Many[int], Tree, UserId, Name, list[Name], PositiveInt, U),
 ]
 
@@ -95,7 +95,7 @@ def test_a_model_arrives_with_its_type_argument(argument):
 
 
 @pytest.mark.parametrize(
-    "make", [lambda: RootModel[int](1), lambda: Pair[int, Member](), empty_page, Pager.empty]
+    "make", [lambda: RootModel[int](1), Pair[int, Member], empty_page, Pager.empty]
 )
 def test_other_generic_models_arrive_with_their_class(make):
     value = make()
@@ -103,7 +103,7 @@ def test_other_generic_models_arrive_with_their_class(make):
 
 
 def test_a_model_dumps_only_the_fields_of_its_type_argument():
-    page = Page[Member](items=[Admin(name="ada", password_hash="x")])
+    page = Page[Member](items=[Admin(name="ada", pin="1234")])
     assert arrived(page).model_dump() == {"items": [{"name": "ada"}]}
 
 

@@ -72,7 +72,7 @@ async def serve(where, service):
     options = {"actors": [], "service": service, "grace_period": 0}
     async with ActorSystem() as system, Durable(system, where, PROGRAMS, **options) as durable:
         while line := await asyncio.to_thread(sys.stdin.readline):
-            print(await answer(durable, *line.split()), flush=True)
+            print(await answer(durable, *line.split()), flush=True)  # noqa: T201 - to the test
 
 
 def main():

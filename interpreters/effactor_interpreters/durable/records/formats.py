@@ -72,9 +72,10 @@ def format_of(events: Iterable[JournalEvent]) -> int:
         is_message = INBOX_SIGNAL in event.key
         if is_message or _WAIT_FOR_MESSAGE in event.reaction or _REF_OF_INBOX in event.body:
             needed = max(needed, _FORMAT_OF_INBOXES)
-        needed = max(needed, format_of_value(event.body))
-        if "$" in event.reaction:  # it has the converted value of a signal, with escaped quotes
-            needed = max(needed, format_of_value(event.reaction.replace('\\"', '"')))
+        # A reaction has the converted value of a signal, with escaped quotes.
+        converted = event.reaction.replace('\\"', '"') if "$" in event.reaction else ""
+        if _NEW_TAG.search(event.body + converted):
+            needed = max(needed, _FORMAT_OF_NEW_TAGS)
     return needed
 
 

@@ -131,7 +131,7 @@ class ClassNames:
 
     def _look_up(self, name: str) -> type[Any] | None:
         variable, _, own_name = name.partition("=")
-        cls = self._renamed(variable.replace(":", "."))
+        cls = self._renamed(variable.replace(":", ".")) if self.renames.classes else None
         if cls is None:
             cls = _loaded_class(variable)
             if cls is not None and own_name and cls.__name__ != own_name:

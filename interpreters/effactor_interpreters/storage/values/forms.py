@@ -12,7 +12,7 @@ from collections import Counter, OrderedDict, defaultdict, deque
 from datetime import UTC, date, datetime, time, timedelta, timezone, tzinfo
 from decimal import Decimal
 from fractions import Fraction
-from functools import partial
+from functools import lru_cache, partial
 from pathlib import Path
 from types import NoneType
 from typing import TYPE_CHECKING, Any, Final, cast
@@ -147,60 +147,59 @@ def simplify_clock(value: datetime | time, *, marks_pydantic: bool = True) -> ob
     """Return an ISO string if that loses nothing, or else `[naive ISO string, zone, fold]`.
 
     pydantic gives each time that it parses a zone of its own class. We mark that by another ISO
-    spelling, which earlier releases read too: see `_has_zone_of_pydantic`.
+    spelling, which earlier releases read too: a `datetime` gets a space instead of its T, and a
+    `time` gets a T in front.
     """
     zone = value.tzinfo
     if (zone is None or zone is UTC) and not value.fold:
         return value.isoformat()
-    # Convert fixed-offset zones from other libraries, such as pydantic and dateutil, to `timezone`.
+    if marks_pydantic and type(zone) is _zone_class_of_pydantic():
+        local = value.replace(tzinfo=None) if value.fold else value
+        text = local.isoformat(" ") if isinstance(local, datetime) else f"T{local.isoformat()}"
+        return (
+            [text, timezone(value.utcoffset() or timedelta()), value.fold] if value.fold else text
+        )
+    # Convert fixed-offset zones from other libraries, such as dateutil, to `timezone`.
     is_foreign = zone is not None and not isinstance(zone, timezone | ZoneInfo)
     if zone is not None and is_foreign:
         offset = zone.utcoffset(None)
         if offset is not None:
             zone = timezone(offset)
     text = value.isoformat()
-    is_enough = not value.fold and repr(value.fromisoformat(text).tzinfo) == repr(zone)
-    if not is_enough:
-        text = value.replace(tzinfo=None).isoformat()
-    if is_foreign and marks_pydantic and type(value.tzinfo) is _zone_class_of_pydantic():
-        text = text.replace("T", " ") if type(value) is datetime else f"T{text}"
-    return text if is_enough else [text, zone, value.fold]
-
-
-def _has_zone_of_pydantic(text: str) -> bool:
-    """Return whether a `datetime` has a space before its time, or a `time` begins with a T."""
-    return " " in text or text[0] == "T"
+    parsed_zone = value.fromisoformat(text).tzinfo
+    if not value.fold and repr(parsed_zone) == repr(zone):
+        return text
+    return [value.replace(tzinfo=None).isoformat(), zone, value.fold]
 
 
 def _zone_class_of_pydantic() -> Any:
     return getattr(sys.modules.get("pydantic_core"), "TzInfo", None)
 
 
-def _with_zone_of_pydantic(value: datetime | time) -> object:
-    cls = _zone_class_of_pydantic()
-    offset = value.utcoffset()
-    if cls is None or offset is None:
-        return value
-    return value.replace(tzinfo=cls(offset.total_seconds()))
+@lru_cache(maxsize=256)
+def _zone_of_pydantic(zone: Any) -> Any:
+    """Return pydantic's zone with the offset of a `timezone`."""
+    return sys.modules["pydantic_core"].TzInfo(zone.utcoffset(None).total_seconds())
 
 
-def _read_clock(cls: type[datetime | time], data: object, reader: ValueReader) -> object:
-    if isinstance(data, str):
-        value = cls.fromisoformat(data)
-        return _with_zone_of_pydantic(value) if _has_zone_of_pydantic(data) else value
-    text, stored_zone, fold = expect_list(data, 3)
-    # The time zone might be a reference to one of the user's `shared=` objects. `inside_object` is
-    # the reader for attributes. It allows such references, except inside a dict key or set item.
-    zone = reader.inside_object.read(stored_zone)
-    if not issubclass(class_of(zone), tzinfo | NoneType):
-        raise RefusedPart(f"expected a time zone, got {type(zone).__name__}")
-    local_text = expect(text, str)
-    local_time = cls.fromisoformat(local_text)
-    # We need a cast, because type checkers cannot narrow `zone` from the `issubclass` check above.
-    # That check avoids `isinstance`, which an object can fool by overriding `__class__`.
-    checked_zone = cast("tzinfo | None", zone)
-    value = local_time.replace(tzinfo=checked_zone, fold=expect(fold, int))
-    return _with_zone_of_pydantic(value) if _has_zone_of_pydantic(local_text) else value
+def _read_clock(cls: type[datetime | time], data: Any, reader: ValueReader) -> object:
+    if type(data) is str:
+        text = data
+        value = cls.fromisoformat(text)
+    else:
+        text, stored_zone, fold = cast("list[Any]", expect_list(data, 3))
+        # The time zone might be a reference to one of the user's `shared=` objects. `inside_object`
+        # is the reader for attributes. It allows such references, except inside a dict key or set
+        # item.
+        zone: Any = reader.inside_object.read(stored_zone)
+        # We avoid `isinstance`, which an object can fool by overriding `__class__`.
+        if not issubclass(class_of(zone), tzinfo | NoneType):
+            raise RefusedPart(f"expected a time zone, got {type(zone).__name__}")
+        value = cls.fromisoformat(expect(text, str)).replace(tzinfo=zone, fold=expect(fold, int))
+    is_marked = " " in text or text[0] == "T"
+    if is_marked and type(value.tzinfo) is timezone and "pydantic_core" in sys.modules:
+        return value.replace(tzinfo=_zone_of_pydantic(value.tzinfo))
+    return value
 
 
 def _read_timezone(data: object, reader: ValueReader) -> object:

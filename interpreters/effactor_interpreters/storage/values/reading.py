@@ -101,6 +101,9 @@ class ValueReader:
             read_tagged = self._readers.get(key)
             if read_tagged is not None:
                 return read_tagged(data[key], self)
+            form = FORMS_BY_KEY.get(key)
+            if form is not None:
+                return form.read(data[key], self)
             if key.startswith("$"):
                 return self._read_tagged(key, data[key])
         return {
@@ -145,9 +148,6 @@ class ValueReader:
             raise RefusedPart(reason) from None
 
     def _read_tagged(self, key: str, content: object) -> object:
-        form = FORMS_BY_KEY.get(key)
-        if form is not None:
-            return form.read(content, self)
         if key == "$hidden":
             return self._read_hidden(content)
         if key == "$shared":
