@@ -7,7 +7,7 @@ from functools import partial
 from typing import Any, final
 
 import effactor.programs._structure as structure
-from effactor.programs._effects import Table
+from effactor.programs._effects import Handling, Table
 from effactor.programs._program import AnyProgram, FlatMap, Handle, Program, Pure
 
 
@@ -64,7 +64,7 @@ def _after_round(handlers: list[Table], result: object) -> Program[Any, Any]:
     program = result.program
     if not _handlers_around(program):
         for table in reversed(handlers):
-            program = Handle(program, table)
+            program = Handling[Any, Any, Any](table)(program)
     return in_rounds(program)
 
 
