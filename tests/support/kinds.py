@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Final
 import pytest
 from hypothesis import is_hypothesis_test
 from parts import PARTS, part_of, parts_of_file
+from started_programs import refusing_servers
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator
@@ -196,6 +197,14 @@ def pytest_sessionfinish(session: pytest.Session) -> None:
     if "CI" in os.environ and reporter is not None and reporter.stats.get("skipped"):
         reporter.line("\nno test may be skipped in CI", red=True)
         session.exitstatus = pytest.ExitCode.TESTS_FAILED
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object]:
+    if _has_mark(item, "search", "process", "campaign"):
+        return (yield)
+    with refusing_servers(item.nodeid):
+        return (yield)
 
 
 def _check_server(test: pytest.Item, fixture: str) -> None:

@@ -95,6 +95,32 @@ def test_an_unmarked_test_gets_no_server_by_its_name(pytester: pytest.Pytester) 
     result.stdout.fnmatch_lines(["*test_hidden uses postgres_server: give it the mark `process`"])
 
 
+UNLISTED_SERVER = """
+import subprocess, sys
+import pytest
+
+@pytest.fixture(scope="module")
+def unlisted():
+    subprocess.run(["java", "-version"])
+
+def test_server(unlisted): ...
+
+def test_python():
+    subprocess.run([sys.executable, "-S", "-c", ""], check=True)
+"""
+
+
+@pytest.mark.process  # or our own session would refuse Java
+def test_an_unmarked_test_starts_no_server_whose_fixture_is_unlisted(
+    pytester: pytest.Pytester,
+) -> None:
+    result = session(pytester, UNLISTED_SERVER)
+    result.assert_outcomes(passed=1, errors=1)
+    result.stdout.fnmatch_lines(
+        ["*test_it.py::test_server starts java: give it the mark `process`"]
+    )
+
+
 def test_a_test_gets_no_server_that_its_part_does_not_install(pytester: pytest.Pytester) -> None:
     """Also if another test has started that server, as in the whole gate."""
     pytester.makeconftest(

@@ -137,18 +137,18 @@ def marked(parts: str) -> list[str]:
 
 OF_SQL: Final = ["test-sqlite-plans", "test-batches"]
 OF_VERSIONS: Final = [
-    "test-python TARGET=test",
+    "test-python TARGET=test-fresh",
     "test-python TARGET=test-core",
     "test-dist",
     "lint-workflows",
 ]
 TARGETS_OF_PARTS: Final = {
     **{part: marked(part) for part in PARTS},
-    "check": ["setup", "check", "test"],
+    "check": ["setup", "check", "test-fresh"],
     "docs": [*marked("docs"), "docs", "demo"],
     "versions": ["venv", *OF_VERSIONS],
     "sql": [*marked("sql"), *OF_SQL],
-    "docs check hosts": [*marked("hosts docs"), "check", "test", "demo"],
+    "docs check hosts": [*marked("hosts docs"), "check", "test-fresh", "demo"],
     "": [*marked(" ".join(PARTS)), "check", "demo", *OF_SQL, *OF_VERSIONS],
 }
 
