@@ -17,6 +17,7 @@ from effactor._internal.attributes import (
     ATTRS_HASH,
     NOT_STATE,
     SkipInitSubclass,
+    caches_hash,
     members_of,
     native_base,
     set_attributes,
@@ -94,18 +95,12 @@ def layout_of(cls: Any) -> Layout | None:
         base=base,
         is_model="__private_attributes__" in members and "__pydantic_validator__" in members,
         is_struct=is_struct(cls),
-        caches_hash=_caches_hash(cls),
+        caches_hash=caches_hash(cls),
         has_own_repr=shown_fields is None and not has_builtin_repr,
         hidden_fields=frozenset(field.name for field in declared or ()).difference(
             shown_fields or ()
         ),
     )
-
-
-def _caches_hash(cls: Any) -> bool:
-    """Return whether attrs has generated a caching `__hash__` for the class."""
-    code = getattr(cls.__hash__, "__code__", None)
-    return code is not None and ATTRS_HASH in code.co_names
 
 
 def is_struct(cls: Any) -> bool:
@@ -188,7 +183,7 @@ def instance_maker(layout: Layout) -> Callable[[dict[str, object], object], obje
     base = layout.base
     is_tuple = tuple in cls.__mro__
     is_msgspec = layout.is_struct
-    caches_hash = layout.caches_hash
+    has_hash_cache = layout.caches_hash
     slots = layout.slots
 
     def make(attributes: dict[str, object], plain: object) -> object:
@@ -200,7 +195,7 @@ def instance_maker(layout: Layout) -> Callable[[dict[str, object], object], obje
             instance = _struct(cls, {name: attributes.pop(name) for name in layout.fields})
         else:
             instance = object.__new__(cls)
-        if caches_hash:
+        if has_hash_cache:
             attributes[ATTRS_HASH] = None
         set_attributes(instance, attributes, slots)
         return instance

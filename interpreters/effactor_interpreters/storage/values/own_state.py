@@ -12,9 +12,9 @@ from __future__ import annotations
 
 from contextlib import suppress
 from types import FunctionType
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any
 
-from effactor._internal.attributes import members_of
+from effactor._internal.attributes import attributes_in_state, has_own_method, members_of
 from effactor._internal.declared import NO_DEFAULT
 from effactor._internal.quoting import class_of
 from effactor_interpreters.storage.values.layouts import instance_maker, other_attributes
@@ -23,20 +23,10 @@ from effactor_interpreters.storage.values.refusal import RefusedPart
 if TYPE_CHECKING:
     from effactor_interpreters.storage.values.layouts import Layout
 
-# The methods that these packages give to a class say nothing about its undeclared attributes.
-_LIBRARIES: Final = frozenset({"attr", "dataclasses", "pydantic", "uuid"})
-
 
 def has_own_getstate(cls: Any) -> bool:
     """Return whether the author of *cls*, or of one of its bases, has written a `__getstate__`."""
-    return _has_own(cls, "__getstate__")
-
-
-def _has_own(cls: Any, name: str) -> bool:
-    method = members_of(cls).get(name)
-    if type(method) is not FunctionType:
-        return False
-    return method.__globals__.get("__name__", "").partition(".")[0] not in _LIBRARIES
+    return has_own_method(cls, "__getstate__")
 
 
 def attributes_of_copy(value: Any, layout: Layout) -> dict[str, object]:
@@ -48,31 +38,17 @@ def attributes_of_copy(value: Any, layout: Layout) -> dict[str, object]:
         state = value.__getstate__()
     except Exception:  # that is how a class forbids pickle, which we do not use
         return attributes
-    in_state = _attributes_in(state, layout)
+    in_state = attributes_in_state(state, is_model=layout.is_model)
     kept = attributes
     if in_state is not None:
         if all(in_state.get(name, NO_DEFAULT) is attributes[name] for name in attributes):
             return attributes
         kept = {name: in_state[name] for name in attributes if name in in_state}
-    if _has_own(layout.cls, "__setstate__"):
+    if has_own_method(layout.cls, "__setstate__"):
         with suppress(Exception):
             kept = other_attributes(_scratch_copy(value, state, layout), layout)
         _refuse_hash(value, kept)
     return kept
-
-
-def _attributes_in(state: Any, layout: Layout) -> dict[str, object] | None:
-    """Return the attributes in the result of `__getstate__`; None if it does not name them."""
-    if state is None:
-        return {}
-    if issubclass(class_of(state), dict):
-        variables: dict[str, object] = state.get("__dict__", state) if layout.is_model else state
-        return variables
-    if class_of(state) is tuple and len(state) == 2:  # noqa: PLR2004 - the `__dict__`, and the slots
-        parts: list[Any] = [part for part in state if part is not None]
-        if all(class_of(part) is dict for part in parts):
-            return {name: content for part in parts for name, content in part.items()}
-    return None
 
 
 def _scratch_copy(value: Any, state: object, layout: Layout) -> object:
