@@ -8,7 +8,7 @@ Details travel beside the JSON, which other programs read, and the receiver appl
 has decoded. They are JSON too, in a tree that follows the message, for the parts that need some:
 
     a model         {"$unset": ["phone"], "$set": ["excluded_field"], "address": DETAIL}
-    other fields    {"price": DETAIL}; "default" if the field had its default, of another class
+    other fields    {"price": DETAIL}; "default" if the field had the very object of its default
     a sequence      [[2, null], [40, DETAIL]]: so many items in a row have that detail
     a deque         that, or {"maxlen": 5, "items": ...} where pydantic has left out its bound
     a set           {"'item'": DETAIL}, by the canonical text of the decoded item
@@ -108,7 +108,7 @@ class Changed(Exception):
 
     Attributes:
         path: The names of fields, the indexes and the keys that lead to the part.
-        way_out: What the sender can do, or "".
+        way_out: What the sender can do; "" if we know nothing better than the usual advice.
     """
 
     def __init__(self, way_out: str = "") -> None:
@@ -145,7 +145,8 @@ class Comparison:
         if hasattr(cls, _FIELDS_SET):
             return self._for_model(cls)
         if declared_fields(cls) is not None:
-            return self._for_fields(cls, _attribute, self._check_of_attributes(cls))
+            compare = self._for_fields(cls, _attribute, self._check_of_attributes(cls))
+            return partial(_with_defaults, compare) if _omits_defaults(cls) else compare
         if issubclass(cls, list | tuple):
             return self._sequences
         if issubclass(cls, deque):
@@ -327,6 +328,20 @@ def _in_field(
     raise change
 
 
+def _omits_defaults(cls: Any) -> bool:
+    """Return whether *cls* is a struct whose repr or JSON omits a field that *is* its default."""
+    config = getattr(cls, "__struct_config__", None)
+    return config is not None and (config.omit_defaults or config.repr_omit_defaults)
+
+
+def _with_defaults(compare: Compare, sent: Any, arrived: Any) -> Detail:
+    details = compare(sent, arrived) or {}
+    for field in declared_fields(class_of(sent)) or ():
+        if getattr(sent, field.name) is field.default is not getattr(arrived, field.name):
+            details[field.name] = _DEFAULT
+    return details
+
+
 def _across_classes(sent: object, arrived: object) -> Detail:
     """Compare two parts whose classes differ."""
     cls = class_of(sent)
@@ -468,9 +483,8 @@ def with_details(message: object, details: bytes, renames: Renames) -> Any:
 
 
 def _restored(value: Any, detail: Detail, renames: Renames) -> Any:
-    is_only_unset = type(detail) is dict and len(detail) == 1 and _UNSET in detail
-    if is_only_unset and not renames.fields and (are_set := getattr(value, _FIELDS_SET, None)):
-        are_set.difference_update(detail[_UNSET])  # the usual detail, which needs nothing below
+    if _is_only_unset(detail, renames) and (are_set := getattr(value, _FIELDS_SET, None)):
+        are_set.difference_update(detail[_UNSET])
         return value
     cls = class_of(value)
     if cls in UNWRAP:
@@ -496,10 +510,18 @@ def _restored(value: Any, detail: Detail, renames: Renames) -> Any:
 def _restored_items(items: list[Any], runs: Detail, renames: Renames) -> list[Any]:
     indexes = iter(range(len(items)))
     for count, detail in runs:
+        is_only_unset = _is_only_unset(detail, renames)
         for index in islice(indexes, count):
-            if detail:
+            if is_only_unset and (are_set := getattr(items[index], _FIELDS_SET, None)):
+                are_set.difference_update(detail[_UNSET])
+            elif detail:
                 items[index] = _restored(items[index], detail, renames)
     return items
+
+
+def _is_only_unset(detail: Detail, renames: Renames) -> bool:
+    """Return whether this is the usual detail of a model, which we apply without further calls."""
+    return type(detail) is dict and len(detail) == 1 and _UNSET in detail and not renames.fields
 
 
 def _restored_scalar(value: Any, detail: str) -> Any:

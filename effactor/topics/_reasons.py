@@ -21,6 +21,7 @@ if TYPE_CHECKING:
 
 NO_SENTINELS: Final = "a sentinel has no JSON; use None, or a member of an enum"
 
+_USUAL_WAY_OUT: Final = "annotate its exact type, or register its class with Codec.with_"
 _MAX_DEPTH: Final = 50
 _STEP: Final = re.compile(r"\.(\w+)|\[(\d+)\]")
 _LEFT_OUT: Final = "<value>"
@@ -152,7 +153,7 @@ def explain_change(message: object, arrived: object, change: Changed) -> str:
     sent = _locate(message, change.path)
     received = _locate(arrived, change.path)
     text = f"{sent.location or 'it'} is {sent.value}, and would arrive as {received.value}"
-    return f"{text}; {change.way_out}" if change.way_out else text
+    return f"{text}; {change.way_out or _USUAL_WAY_OUT}"
 
 
 def _fails(function: Callable[[Any], object], value: object) -> bool:

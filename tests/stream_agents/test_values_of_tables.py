@@ -58,7 +58,7 @@ async def test_a_table_holds_what_a_restart_would_read(world: World) -> None:
 
     async with app.test_context():
         for number in (0, 1):
-            with pytest.raises(RuntimeError, match=r"'plain'.*after a restart.*type="):
+            with pytest.raises(RuntimeError, match=r"'plain'.*would arrive as.*annotate it as"):
                 await stores.ask(number)
         await stores.ask(2)
         await asyncio.sleep(0.01)

@@ -12,6 +12,7 @@ from decimal import Decimal
 from enum import Enum, IntEnum, StrEnum
 from functools import cached_property
 from itertools import count
+from pathlib import Path
 from typing import Annotated, Any, NamedTuple, TypedDict, override
 from uuid import UUID
 
@@ -212,6 +213,15 @@ class Scores(TypedDict):
     z: int
 
 
+class Note(msgspec.Struct, repr_omit_defaults=True):
+    text: str = "in euros"
+
+
+class Brief(msgspec.Struct, omit_defaults=True):
+    path: Path
+    price: float = 0.0
+
+
 class Day(datetime):
     pass
 
@@ -227,6 +237,7 @@ class Day(datetime):
         (defaultdict[int, float], defaultdict(float, {1: 2})),
         (Pair, Pair(1, LYON)),
         (Tick, Tick(1)),
+        (Note, Note()),
         (datetime, datetime(2027, 10, 31, 2, 30, fold=1)),  # noqa: DTZ001
         (time, time(2, 30, fold=1)),
         (Day, Day(2027, 1, 2)),
@@ -236,6 +247,11 @@ class Day(datetime):
 )
 def test_a_value_keeps_what_its_json_does_not_show(kind: Any, value: object) -> None:
     assert repr(in_field(kind, value)) == repr(value)
+
+
+def test_a_struct_still_omits_its_defaults_where_it_arrives() -> None:
+    copy = arrived(Brief(Path("a")))
+    assert msgspec.to_builtins(copy, enc_hook=str) == {"path": "a"}
 
 
 def test_a_default_of_another_class_than_its_field_is_kept() -> None:

@@ -121,10 +121,7 @@ class ValueCodec:
             return False
 
     def json_of(self, value: Any) -> bytes:
-        """Encode *value* as JSON, or raise `Unencodable`.
-
-        Unlike `encode`, this does not check that the JSON decodes to the same class.
-        """
+        """Encode *value* as JSON, or raise `Unencodable`."""
         data, _ = self.round_trip(value)
         return data
 
@@ -163,16 +160,7 @@ class ValueCodec:
             return b"%d" % value
         if not self._has_searched_value:
             self._search_first_value(value)
-        data = self.json_of(value) if known is None else known
-        if type(value) is self._class or type(value) in SCALARS:
-            return data
-        cls = class_of(value)
-        decoded_class: type[Any] = class_of(self.decode(data))
-        if decoded_class is not cls:
-            what = f"a {cls.__name__} would be a {decoded_class.__name__} after a restart"
-            hint = "store that, or declare the type with app.Table(type=...)"
-            raise Unencodable(value, f"{self._where}: {what}; {hint}")
-        return data
+        return self.json_of(value) if known is None else known
 
     def check_attributes(self, value: Any, earlier: tuple[str, ...]) -> None:
         """Raise `Unencodable` if the dataclass *value* has gained an attribute that is not a field.

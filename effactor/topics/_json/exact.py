@@ -121,6 +121,9 @@ def _has_plain_fields(shape: Shape) -> bool:
         return False
     if hasattr(shape.cls, "__attrs_attrs__"):
         return False
+    config = getattr(shape.cls, "__struct_config__", None)
+    if config and config.repr_omit_defaults:  # its repr tells a default from an equal value
+        return False
     members = members_of(shape.cls)
     names = [field.name for field in shape.fields]
     for name in names:
