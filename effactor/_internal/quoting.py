@@ -105,8 +105,8 @@ _hides_text: ContextVar[bool | None] = ContextVar("effactor_hides_text", default
 on_outline: ContextVar[Callable[[str, str], None] | None] = ContextVar(
     "effactor_on_outline", default=None
 )
-"""Gets each outline, and the text with values for which it stands. Only a durable run's replay sets
-it, to recognize such texts in its journal.
+"""Gets each outline, and the text with values for which it stands. A durable run's replay sets it,
+to recognize such texts in its journal, and so does a step of a run of format 6.
 """
 
 

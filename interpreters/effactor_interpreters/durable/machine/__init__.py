@@ -5,6 +5,7 @@
   is built; time, random numbers, UUIDs and `free_patched`
 * `journal_comparison`: whether changed code still matches the journal, or the run is stuck
 * `texts_with_values`: matches a stored step that has got an error's text with the values in it
+* `former_arguments`: keeps the keys inside an open step whose arguments now have another digest
 * `timers`: when sleeps and timeouts are due, even after a code change or a repair
 * `repeatable_steps`: since when a run has had steps that it may perform again, for `prune`
 * `signal_values`: whether a signal of the wrong type is set aside, or makes the run stuck

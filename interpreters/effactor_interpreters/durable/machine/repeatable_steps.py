@@ -35,6 +35,7 @@ class RepeatableSteps:
         # `retry`. An entry that has ended stays until it is the oldest.
         self._began: OrderedDict[str | Attempts, float] = OrderedDict()
         self._latest_pauses: dict[Attempts, RunTimer] = {}
+        self._latest_positions: dict[Attempts, str] = {}
 
     def on_step(self, entry: JournalEntry, retry: Attempts | None, now: float) -> None:
         """Record a step that begins. *retry* is the innermost `retry` that may repeat the step."""
@@ -44,6 +45,8 @@ class RepeatableSteps:
         # replaced its `retry` with a loop.
         began = SINCE_START if entry.repeats else now
         key = entry.position if retry is None else retry
+        if retry is not None:
+            self._latest_positions[retry] = entry.position
         if key not in self._began:
             self._began[key] = began
             if entry.repeats:
@@ -68,7 +71,13 @@ class RepeatableSteps:
             del self._began[key]
             if not isinstance(key, str):
                 self._latest_pauses.pop(key, None)
+                del self._latest_positions[key]
         return None
+
+    def positions(self) -> list[str]:
+        """List where the latest attempt of each repeatable step is. Call it between two events."""
+        keys = filter(self._is_repeatable, self._began)
+        return [key if isinstance(key, str) else self._latest_positions[key] for key in keys]
 
     def _is_repeatable(self, key: str | Attempts) -> bool:
         if isinstance(key, str):

@@ -4,7 +4,7 @@ A stored run may have passed `str(error)` to a step, in a form that quotes the u
 replay, that error has only outlines of them. The journal has only a digest of a step's arguments,
 so the digests differ. We remember which values the replay has outlined, put them into the
 arguments, and compare the digest again. A match is exact, so any other change of the arguments
-makes the run stuck.
+makes the run stuck. If the step has not ended, `former_arguments` gives it the matching texts.
 
 Rejected: letting errors show their values in a replay. The journal does not say which form a text
 has, and the program would pass those texts on to new steps and to its log.
@@ -15,7 +15,7 @@ from __future__ import annotations
 import re
 from collections import deque
 from itertools import chain, islice, product
-from typing import TYPE_CHECKING, Final, final
+from typing import TYPE_CHECKING, Final, NamedTuple, final
 
 from effactor_interpreters.storage.values import is_same_digest
 
@@ -24,6 +24,13 @@ if TYPE_CHECKING:
 
 _MAX_REMEMBERED: Final = 1_000
 _MAX_ATTEMPTS: Final = 1_000
+
+
+class RewrittenText(NamedTuple):
+    """A string in the arguments of a step, and what the stored step had in its place."""
+
+    current: str
+    former: str
 
 
 @final
@@ -42,8 +49,10 @@ class TextsWithValues:
         """Free the texts after the replay."""
         self._written.clear()
 
-    def explain(self, stored: str, digest_with: Callable[[Callable[[str], str]], str]) -> bool:
-        """Return whether some of the texts with values give a step's arguments the digest *stored*.
+    def explain(
+        self, stored: str, digest_with: Callable[[Callable[[str], str]], str]
+    ) -> list[RewrittenText]:
+        """Return the texts with values that give a step's arguments the digest *stored*, if any.
 
         *digest_with* computes the digest, after it has passed each string through its argument.
         """
@@ -51,17 +60,17 @@ class TextsWithValues:
         for outline, with_values in self._written:
             candidates.setdefault(outline, []).append(with_values)
         if not candidates:
-            return False
+            return []
         pattern = re.compile("|".join(map(re.escape, sorted(candidates, key=len, reverse=True))))
         unchanged = _Rewriter(pattern, ())
         digest_with(unchanged.rewrite)
         if not unchanged.found:
-            return False
-        attempts = islice(_replacements(unchanged.found, candidates), _MAX_ATTEMPTS)
-        return any(
-            is_same_digest(stored, digest_with(_Rewriter(pattern, each).rewrite))
-            for each in attempts
-        )
+            return []
+        for replacements in islice(_replacements(unchanged.found, candidates), _MAX_ATTEMPTS):
+            rewriter = _Rewriter(pattern, replacements)
+            if is_same_digest(stored, digest_with(rewriter.rewrite)):
+                return rewriter.changed_texts()
+        return []
 
 
 def _replacements(found: list[str], candidates: dict[str, list[str]]) -> Iterator[Iterable[str]]:
@@ -86,12 +95,15 @@ class _Rewriter:
         self._pattern = pattern
         self._replacements = iter(replacements)
         # A digest visits a string several times. Each entry keeps its string, and so its id, alive.
-        self._rewritten: dict[int, tuple[str, str]] = {}
+        self._rewritten: dict[int, RewrittenText] = {}
 
     def rewrite(self, text: str) -> str:
         if id(text) not in self._rewritten:
-            self._rewritten[id(text)] = text, self._pattern.sub(self._replace, text)
-        return self._rewritten[id(text)][1]
+            self._rewritten[id(text)] = RewrittenText(text, self._pattern.sub(self._replace, text))
+        return self._rewritten[id(text)].former
+
+    def changed_texts(self) -> list[RewrittenText]:
+        return [each for each in self._rewritten.values() if each.former != each.current]
 
     def _replace(self, match: re.Match[str]) -> str:
         self.found.append(match[0])

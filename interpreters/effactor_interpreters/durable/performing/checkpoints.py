@@ -16,11 +16,13 @@ Invariants:
 * A checkpoint that finishes after its step is still stored, if the first write succeeds. But
   nothing is stored after we have refused to start a checkpoint. An enclosing checkpoint's function
   may have caught the refusal, and its result would then be incomplete.
+* A step with `has_other_digest` makes no checkpoint until an operator has resumed its run.
 """
 
 from __future__ import annotations
 
 import asyncio
+from collections import deque
 from functools import partial
 from itertools import islice
 from typing import TYPE_CHECKING, Any, Final, NoReturn, Protocol, TypeVar, final
@@ -45,6 +47,7 @@ from effactor_interpreters.storage.checkpoints import (
 from effactor_interpreters.storage.database import UnsupportedCharacter
 from effactor_interpreters.storage.errors import StoreFailed
 from effactor_interpreters.storage.transactions import as_text
+from effactor_interpreters.storage.values.digests import hashed
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -66,6 +69,19 @@ _RETRY_PAUSE: Final = 1.0  # How many seconds we wait before retrying after the 
 # How many of the latest begun calls a row lists although another row lists them too. The row of an
 # exception may be deleted, and a write that is in flight may be cancelled.
 _BEGUN_CALLS_LISTED_TWICE: Final = 20
+_REMEMBERED_OUTLINES: Final = 100
+
+
+OTHER_DIGEST: Final = (
+    "a default has changed in a class of its arguments since it began, so its checkpoints could "
+    "make their calls again with new keys; restore that default until the step has ended, or check "
+    "what the step has done, and resume the run"
+)
+
+
+def stop_at_other_digest(step: DurableStep) -> str:
+    """Return the identity of the stop before the checkpoints of a step with `has_other_digest`."""
+    return hashed(f"other digest {step.key}")
 
 
 class RepeatStep(Exception):
@@ -129,6 +145,7 @@ class StepCheckpoints:
         has_ended: Whether the step is over, so that no new checkpoint may start.
         error: The reason why we aborted the step, or None. If it is set, the step has no outcome,
             even if its code has returned a value.
+        outlines: In a run of format 6, what the errors in this attempt have written for values.
     """
 
     def __init__(
@@ -146,6 +163,8 @@ class StepCheckpoints:
         self.values: Values = values
         self.journal: JournalName = journal
         self.worker: str = table.worker
+        self.outlines: Final[deque[str]] = deque(maxlen=_REMEMBERED_OUTLINES)
+        self._may_have_new_keys = step.has_other_digest
         self._table = table
         self._progress = progress
         self._has_progress = False
@@ -239,6 +258,8 @@ class StepCheckpoints:
             )
         self.stop_if_ended()
         await self.list_stored(checkpoint.work)
+        if self._may_have_new_keys:
+            await self._stop_at_other_digest(checkpoint.work)
         self._reached.add(checkpoint.path)
         self._system.world.observer.on_checkpoint_reached(self.step.key, checkpoint)
         if checkpoint.path in self._stored[checkpoint.work]:
@@ -248,6 +269,20 @@ class StepCheckpoints:
                 return self._decoded(checkpoint, body)
         self._called.add(checkpoint.path)
         return None
+
+    async def _stop_at_other_digest(self, work: str) -> None:
+        stop = stop_at_other_digest(self.step)
+        if not await self.was_resumed_at(stop):
+            # From this row, `check` learns that the step makes checkpoints. It lies within itself,
+            # so that it never counts as a call that the step should reach.
+            await self.store(CheckpointId(work, stop, stop, "stop"), Succeeded(None))
+            self.refuse_step(OTHER_DIGEST, stop)
+        self._may_have_new_keys = False
+
+    def on_outline(self, outline: str, with_values: str) -> None:
+        """Remember that an error has written *outline*, if an earlier release wrote otherwise."""
+        if outline != with_values:
+            self.outlines.append(outline)
 
     async def store(self, checkpoint: CheckpointId, outcome: Exit[Any, Any]) -> Exit[Any, Any]:
         """Store *outcome* unless the checkpoint already has one, and return the stored outcome."""

@@ -10,18 +10,23 @@ the order stays the same within a process.
 LangGraph writes its random ids into the caller's message objects, which may outlive an attempt. A
 repetition proves nothing then, so a changed first call with such a message is stuck at once.
 
+The first release wrote values into the texts of errors. So a new call is stuck too if it gets such
+a text from inside of its step, while a stored checkpoint of its name is unreached.
+
 Before any other new call, while stored checkpoints are unreached, we only log a warning.
 
 Invariants:
 
 * A step that is deterministic in each of its tasks is never stopped, however they interleave. It
-  may also begin with another call in each process, unless that call has a LangChain message.
+  may also begin with another call in each process. The exceptions are a call that has a LangChain
+  message, or the text of an error.
 * The check never waits for another task.
 """
 
 from __future__ import annotations
 
 import sys
+from contextlib import suppress
 from dataclasses import is_dataclass
 from typing import TYPE_CHECKING, Any, cast, final
 
@@ -29,6 +34,7 @@ from effactor._internal.quoting import quoted
 from effactor._steps.begun_calls import some_of
 from effactor._steps.checkpoints import CheckpointId, agent_run_of
 from effactor.programs._exits import Succeeded
+from effactor.topics._errors import Unencodable
 from effactor_interpreters.durable.performing.awaited_tasks import (
     has_concurrent_tasks,
     waits_only_for,
@@ -80,6 +86,8 @@ class FirstCalls:
         """Stop the step if *new* repeats a stored call under a new key, and warn if it may."""
         execution = self._execution
         unreached = self._unreached()
+        if self._records.outlines and any(each.name == new.name for each in unreached.values()):
+            await self._refuse_texts_of_errors(new, arguments)
         first_names = (each.name for each in unreached.values() if each.comes_first)
         replaces_stored_call = new.comes_first and new.name in first_names
         # The step may have started several tasks, and now await them in another order.
@@ -130,6 +138,27 @@ class FirstCalls:
             "keep messages out of the arguments, as in checkpoint(name, lambda: handler(request)); "
             "then cancel this run, or give the checkpoint another name to make the calls again"
         )
+
+    async def _refuse_texts_of_errors(self, new: CheckpointId, arguments: object) -> None:
+        texts: list[str] = []
+
+        def collect(text: str) -> str:
+            texts.append(text)
+            return text
+
+        with suppress(Unencodable):  # it has visited all texts by then
+            self._records.values.strict_digest(arguments, collect)
+        if not any(outline in text for outline in list(self._records.outlines) for text in texts):
+            return
+        stop = self._records.digest([self._records.record_name(new.work), new.path])
+        if not await self._records.was_resumed_at(stop):
+            self._records.refuse_step(
+                f"its checkpoint {quoted(new.name)} gets the text of an error, which an upgrade of "
+                "effactor has changed, so it could make a stored call again with a new key; let "
+                "the earlier release finish the step, or check what the step has done, and resume "
+                "the run",
+                stop,
+            )
 
     def _refuse_random_arguments(self, new: CheckpointId) -> None:
         if not self._records.recurs_in_repetition(new):
