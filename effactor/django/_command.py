@@ -4,13 +4,12 @@ from __future__ import annotations
 
 import asyncio
 import copy
-from functools import partial
-from typing import TYPE_CHECKING, Any, Final, TypeVar
+from typing import Any, Final
 
 import click
 from django.conf import settings
 from django.core.exceptions import ImproperlyConfigured
-from django.db import connections, transaction
+from django.db import connections
 from django.db.migrations.executor import MigrationExecutor
 
 from effactor._internal.quoting import quoted
@@ -22,21 +21,13 @@ from effactor.cli._run_changes import print_pruned, refuse_living_workers
 from effactor.cli._run_databases import StoredRuns, run_on_database
 from effactor.cli._workflow_calls import workflow_named
 from effactor.django import _deployments, _project
-from effactor.django._atomic import records_on
+from effactor.django._atomic import commit_records
 from effactor.django._internals import default_connection
 from effactor.django._worker import check_pooled_connections, work
 from effactor.errors import StoreFailed
 from effactor_interpreters.durable.pruning import Pruned
 from effactor_interpreters.durable.transactions.pruning import prune_records
 from effactor_interpreters.runtime.system.actor_system import ActorSystem
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor_interpreters.durable.records.steps import JournalName
-    from effactor_interpreters.durable.transactions.records import Records
-
-A = TypeVar("A")
 
 # The parameters of the `effactor` commands that `manage.py effactor` does not offer. Their values
 # are known from the project's settings, or a Django worker does not support them.
@@ -220,16 +211,3 @@ def adopt(*, as_json: bool) -> None:
     data = {"owner": deployments.own, "former_owner": deployments.owner}
     text = f"the runs belong to the deployment in the schema {quoted(deployments.own)}"
     console.print_result(data, text, as_json=as_json)
-
-
-async def commit_records(journal: JournalName, action: Callable[[Records], A]) -> A:
-    """Call *action* with a journal's `@atomic` records, in a transaction of its own."""
-    return await asyncio.to_thread(partial(_commit_in_thread, journal, action))
-
-
-def _commit_in_thread(journal: JournalName, action: Callable[[Records], A]) -> A:
-    try:
-        with transaction.atomic():
-            return action(records_on(default_connection(), journal))
-    finally:
-        connections.close_all()

@@ -14,11 +14,14 @@ from sqlalchemy.orm import Session, sessionmaker
 from effactor._internal.lazy_annotations import signature
 from effactor.programs._program import Program
 from effactor.sqlalchemy._attempt import SessionAttempt
+from effactor.sqlalchemy._tables import engine_of, record_table
+from effactor_interpreters.durable.records.steps import JournalName
 from effactor_interpreters.durable.transactions.attempts import (
     DurableCall,
     Retries,
     current_attempt,
 )
+from effactor_interpreters.durable.transactions.records import RecordKey, StoredRecord
 from effactor_interpreters.durable.transactions.step import (
     BlockingStep,
     TransactionStep,
@@ -96,7 +99,9 @@ def transaction(sessions: sessionmaker[Any] | async_sessionmaker[Any]) -> Callab
         def new_attempt(name: str, call: DurableCall | None) -> SessionAttempt:
             return SessionAttempt(name, call, sessions())
 
-        return BlockingStep(_NAME, function, 1, new_attempt).decorated()
+        return BlockingStep(
+            _NAME, function, 1, new_attempt, partial(_read_record, sessions)
+        ).decorated()
 
     return decorate
 
@@ -133,12 +138,26 @@ def _check_function(function: Callable[..., Any], *, is_async: bool) -> None:
         )
 
 
+async def _read_record(
+    sessions: sessionmaker[Any] | async_sessionmaker[Any], journal: JournalName, key: RecordKey
+) -> StoredRecord | None:
+    def read(session: Session) -> StoredRecord | None:
+        with session:  # it rolls back, so SQLite keeps no new table
+            table = record_table(engine_of(_NAME, session), journal)
+            return table.begin(session.connection()).read(key)
+
+    if isinstance(sessions, sessionmaker):
+        return await asyncio.to_thread(read, sessions())
+    record: StoredRecord | None = await sessions().run_sync(read)
+    return record
+
+
 @final
 class _OnLoop(TransactionStep):
     """The async counterpart of `BlockingStep`: runs an `async def` in a transaction."""
 
     def __init__(self, sessions: async_sessionmaker[Any], function: Callable[..., Any]) -> None:
-        super().__init__(_NAME, function, 1)
+        super().__init__(_NAME, function, 1, partial(_read_record, sessions))
         self._sessions = sessions
 
     async def __call__(self, /, *args: object, **kwargs: object) -> object:

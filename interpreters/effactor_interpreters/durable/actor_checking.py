@@ -8,8 +8,8 @@ Invariants:
   share a store. The result names the others.
 * The result also names the outbox entries of which it could decode only the outside.
 * A topic may have its own codec. So its message is a problem only if we know its declaration.
-* A reply that cannot be read does not block a deploy. Only a repeated message needs it, and replies
-  are kept until somebody prunes them.
+* A reply that cannot be read blocks a deploy only if an unfinished run may repeat its message.
+  Replies are kept until somebody prunes them.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ from effactor_interpreters.storage.records import record_from
 from effactor_interpreters.storage.value_scan import Noun, StoredValue, all_values
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Mapping
 
     from effactor_interpreters.durable.machine.environment import Environment
     from effactor_interpreters.durable.records.programs import Programs
@@ -94,12 +94,14 @@ class CheckedActors:
         read: How many values we have tried to decode.
         skipped: How many values we have not, by the persistent name that no imported class has.
         unchecked: How many outbox entries we have decoded only in part, by name and reason.
+        stuck_runs: Why each run would be stuck at a reply that it needs again.
     """
 
     def __init__(self) -> None:
         self.read: Counter[Noun] = Counter()
         self.skipped: Counter[str] = Counter()
         self.unchecked: Counter[tuple[str, str]] = Counter()
+        self.stuck_runs: dict[str, str] = {}
         self._problems: dict[tuple[Noun, str, str], Problem] = {}
 
     def skip(self, value: StoredValue) -> None:
@@ -193,9 +195,15 @@ class _TopicMessages:
 
 
 async def check_actors(
-    database: Database, environment: Environment, on_progress: Callable[[], None]
+    database: Database,
+    environment: Environment,
+    senders: Mapping[str, str],
+    on_progress: Callable[[], None],
 ) -> CheckedActors:
-    """Decode each state, timer, outbox entry and reply, and call *on_progress* for each."""
+    """Decode each state, timer, outbox entry and reply, and call *on_progress* for each.
+
+    *senders* maps the ids of messages and the keys of steps to the runs that may repeat them.
+    """
     checked = CheckedActors()
     encoding = encoding_of(environment.system)
     topics = _TopicMessages(encoding)
@@ -207,7 +215,12 @@ async def check_actors(
             continue
         checked.read[value.noun] += 1
         finding = _finding_in(value, encoding.values_of_actors, environment.programs, topics)
-        if isinstance(finding, _Refusal):
+        # The id of a subtask, or of a message inside a checkpoint, extends the key of its step.
+        sender = senders.get(value.message_id) or senders.get(value.message_id.rpartition("/")[0])
+        if isinstance(finding, _Refusal) and sender is not None:
+            reason = f"it needs a stored reply of {quoted(value.actor)} again: {finding.text}"
+            checked.stuck_runs.setdefault(sender, reason)
+        elif isinstance(finding, _Refusal):
             checked.add_problem(value, finding)
         elif finding is not None:
             checked.unchecked[value.kind, finding.reason] += 1

@@ -1,6 +1,6 @@
 """`Durable.check`: replay the unfinished runs with the current code, without running any step.
 
-`actor_checking` adds the values of persistent actors.
+`step_checking` adds what repeated steps read, and `actor_checking` the values of persistent actors.
 """
 
 from __future__ import annotations
@@ -16,11 +16,14 @@ from effactor_interpreters.durable.engine import check_open_steps, replay_cooper
 from effactor_interpreters.durable.machine.held_exceptions import CodeMismatch, RunRaised
 from effactor_interpreters.durable.machine.python_cleanup import RefusedBlock, cleanup_steps_from
 from effactor_interpreters.durable.machine.state_machine import Machine
+from effactor_interpreters.durable.performing.run_steps import StartRun
+from effactor_interpreters.durable.records.events import EXIT_SIGNAL
 from effactor_interpreters.durable.records.formats import (
     RunTooNew,
     needs_later_release,
 )
 from effactor_interpreters.durable.shortened_timeouts import shortened_timeout
+from effactor_interpreters.durable.step_checking import StepChecker, repeated_steps
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -98,6 +101,7 @@ async def check_runs(
         on_progress: Is called for each run and each of those values.
     """
     errors = CheckedRuns()
+    steps = StepChecker(engine, store, environment.programs.values)
     for step in cleanup_steps_from(environment.programs.workflow_code()):
         errors[f"{step.file}:{step.line}"] = RefusedBlock(step.block, step.refusal)
     for run in await engine.unfinished_ids():
@@ -105,7 +109,7 @@ async def check_runs(
         try:
             snapshot = await engine.snapshot(run)
             if snapshot is not None:
-                await _check_run(run, snapshot, environment, checks_steps=checks_steps)
+                await _check_run(run, snapshot, environment, steps, checks_steps=checks_steps)
         except RunRaised as raised:
             errors.raised[run] = raised.for_caller(environment.programs.values)
         except CodeMismatch as mismatch:
@@ -127,7 +131,10 @@ async def check_runs(
             errors.setdefault(pending.run, RunStuck(pending.run, reason))
             errors.raised.pop(pending.run, None)
     if store is not None:
-        errors._actors = await check_actors(store.database, environment, on_progress)
+        errors._actors = await check_actors(store.database, environment, steps.senders, on_progress)
+        for run, reason in errors._actors.stuck_runs.items():
+            errors.setdefault(run, RunStuck(run, reason))
+            errors.raised.pop(run, None)
         for number, problem in enumerate(errors._actors.blocking_problems(), 1):
             key = f"{problem.noun} of {problem.kind} ({number})"
             errors[key] = _UnreadableValues(problem.first_actor, problem.describe())
@@ -142,20 +149,32 @@ def _check_round(pending: PendingRound, environment: Environment) -> None:
 
 
 async def _check_run(
-    run: str, snapshot: RunSnapshot, environment: Environment, *, checks_steps: bool
+    run: str,
+    snapshot: RunSnapshot,
+    environment: Environment,
+    steps: StepChecker,
+    *,
+    checks_steps: bool,
 ) -> None:
     """Raise `RunStuck` if the current code could not continue the run, or would time it out.
 
-    We replay the journal and decode the unread signals. With *checks_steps*, we also check that
-    each unfinished step could be performed.
+    We replay the journal and decode all else that the run will read. With *checks_steps*, we also
+    check that each unfinished step could be performed.
     """
     machine = Machine(run, environment, snapshot.journal, is_silent=True)
+    machine._requests.latest_attempts = {}
+    raised = None
     try:
-        await replay_cooperatively(machine.replay(), asyncio.Lock())
-        unread_signals = [event.body for event in machine.unread_signals()]
-        unread_signals += [message.body for message in machine.inboxes.unread()]
-        for body in [*unread_signals, *(signal.body for signal in snapshot.signals)]:
-            environment.programs.values.loads(body)
+        try:
+            await replay_cooperatively(machine.replay(), asyncio.Lock())
+        except RunRaised as error:
+            raised = error  # once it is repaired, the run reads the same values as any other
+        _decode_unread(machine, snapshot)
+        held_position = "" if raised is None else raised.held.position
+        for repeated in repeated_steps(machine, snapshot.journal, held_position):
+            await steps.check(run, snapshot, repeated)
+        if raised is not None:
+            raise raised
         if checks_steps:
             check_open_steps(machine, environment.performer)
         now = environment.system.world.now().timestamp()
@@ -167,7 +186,24 @@ async def _check_run(
                 f"this code gives it a {kind} of {timer.seconds:g} s, and it has waited longer; "
                 "to let it keep its deadline, put the change behind free_patched",
             )
-    except Undecodable as error:
-        raise RunStuck(run, f"it has a signal that it has not received yet: {error}") from None
     finally:
         machine.close()
+
+
+def _decode_unread(machine: Machine, snapshot: RunSnapshot) -> None:
+    """Raise `RunStuck` unless we can read each signal and outcome that the program has not got."""
+    bodies = [event.body for event in machine.unread_signals()]
+    bodies += [message.body for message in machine.inboxes.unread()]
+    if any(isinstance(step.operation, StartRun) for step in machine.open_steps()):
+        # A child can end before the step that has started it.
+        unread = machine._requests.unread_signals()
+        bodies += [event.body for event in unread if event.key.startswith(EXIT_SIGNAL)]
+    not_replayed = snapshot.journal[machine.next_number :]
+    bodies += [event.body for event in not_replayed if event.kind in {"signal", "step"}]
+    bodies += [signal.body for signal in snapshot.signals]
+    for body in bodies:
+        try:
+            machine.values.loads(body)
+        except Undecodable as error:
+            reason = f"it has a signal that it has not received yet: {error}"
+            raise RunStuck(machine.run, reason) from None

@@ -210,11 +210,15 @@ class RunSnapshot(NamedTuple):
         journal: The run's events.
         timers: None if the run is stuck, because its timeouts restart when it continues.
         signals: The signals that have not reached the journal yet, the oldest first.
+        checkpoint_prefix: What precedes the run's id in the table of checkpoints.
+        checkpoints_since: The checkpoints from before this time belong to an earlier journal.
     """
 
     journal: Sequence[JournalEvent]
     timers: StoredTimers | None
     signals: Sequence[PendingSignal] = ()
+    checkpoint_prefix: str = ""
+    checkpoints_since: float = 0.0
 
 
 class PendingRound(NamedTuple):

@@ -114,6 +114,18 @@ def list_of_work(run: str, work: str) -> Transaction[list[ListedCheckpoint]]:
     return [ListedCheckpoint.of_columns(*row) for row in rows]
 
 
+def list_of_steps(
+    run: str, steps: list[str], since: float
+) -> Transaction[list[tuple[str, ListedCheckpoint]]]:
+    """List the checkpoints of the steps at these positions, each with its `work`."""
+    sql = """
+        SELECT work, path, within, name FROM effactor_checkpoints
+        WHERE run = $1 AND step {IN $2} AND at >= $3 AND work <> $4 ORDER BY at, n
+    """
+    rows = yield from execute(sql, run, steps, since, RESUMED_STOPS)
+    return [(work, ListedCheckpoint.of_columns(*columns)) for work, *columns in rows]
+
+
 def read_body(run: str, work: str, path: str) -> Transaction[str | None]:
     """Return a checkpoint's encoded outcome, or None if it is not stored."""
     sql = "SELECT body FROM effactor_checkpoints WHERE run = $1 AND work = $2 AND path = $3"

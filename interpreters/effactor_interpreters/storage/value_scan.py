@@ -36,12 +36,14 @@ class StoredValue(NamedTuple):
         actor: The key of the actor that has stored it.
         text: The encoded value. In a damaged row, it may be bytes or None.
         receiver: Whether it is an outbox entry that starts a durable run, or one for a topic.
+        message_id: For a reply, the stored id of its message.
     """
 
     noun: Noun
     actor: str
     text: object
     receiver: Receiver
+    message_id: str = ""
 
     @property
     def kind(self) -> str:
@@ -121,8 +123,9 @@ async def _values_of(table: _Table, database: Database) -> AsyncIterator[StoredV
             found: Sequence[Row] = [[text]]
             if text is None:
                 found = await database.read(partial(execute, one_value, *row_key))
+            message_id = str(row_key[1]) if noun == "replies" else ""
             for [whole] in found:
-                yield StoredValue(noun, actor, whole, receiver)
+                yield StoredValue(noun, actor, whole, receiver, message_id)
         if len(rows) < PAGE_ROWS:
             return
         rows = await database.read(partial(execute, next_page, *rows[-1][-len(columns) :]))

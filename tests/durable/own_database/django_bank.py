@@ -19,7 +19,7 @@ from durable.own_database.banks import Bank
 from sqlalchemy import make_url
 
 from effactor.django import atomic
-from effactor.django._command import commit_records
+from effactor.django._atomic import commit_records
 from effactor_interpreters.durable.transactions.pruning import prune_records
 
 if TYPE_CHECKING:

@@ -34,7 +34,7 @@ class ActivityEnded(Exception):
     """The server has given the step to another worker, or has cancelled it."""
 
 
-def _prefix(connection: TemporalConnection) -> str:
+def checkpoint_prefix(connection: TemporalConnection) -> str:
     """Return the prefix for our run ids in the checkpoint table.
 
     It contains a tab, so it cannot collide with the id of a run on the SQL engine.
@@ -64,7 +64,7 @@ class TemporalCheckpoints:
         self.has_progress: bool = False
         self._connection = connection
         self._database = database
-        self._run = _prefix(connection) + run
+        self._run = checkpoint_prefix(connection) + run
         self._token = token
         self._run_format = run_format
 
@@ -129,7 +129,7 @@ async def record_resume(
     connection: TemporalConnection, database: Database, run: str, step: StepItem, now: float
 ) -> None:
     """Let *step* pass the stop at which an operator has resumed its run."""
-    name = _prefix(connection) + run
+    name = checkpoint_prefix(connection) + run
     record = partial(checkpoints.record_resume, name, step.position, step.stop, now)
     await database.write(record, is_one_statement=True, is_repeatable=True)
 
@@ -138,7 +138,7 @@ async def prune_checkpoints(
     connection: TemporalConnection, database: Database, before: float, deleted: Container[str]
 ) -> None:
     """Delete the old checkpoints of the runs in *deleted*, and of runs that no longer exist."""
-    prefix = _prefix(connection)
+    prefix = checkpoint_prefix(connection)
     for name in await database.read(partial(checkpoints.idle_runs, prefix, before)):
         run = name.removeprefix(prefix)
         if run in deleted or not await _exists(connection, run):

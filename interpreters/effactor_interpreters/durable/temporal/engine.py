@@ -54,6 +54,7 @@ from effactor_interpreters.durable.records.steps import JournalName
 from effactor_interpreters.durable.step_codec import StepCodec
 from effactor_interpreters.durable.temporal import listing, memo, same_store
 from effactor_interpreters.durable.temporal.checkpoints import (
+    checkpoint_prefix,
     prune_checkpoints,
 )
 from effactor_interpreters.durable.temporal.children import exit_after
@@ -700,14 +701,20 @@ class TemporalEngine:
             return None
         workflow_state = await _checked_state(reader)
         journal = _journal_with_inbox(workflow_state, time.time())
+        snapshot = RunSnapshot(
+            journal,
+            None,
+            checkpoint_prefix=checkpoint_prefix(self._connection),
+            checkpoints_since=journal[0].at if journal else 0.0,
+        )
         last = workflow_state.last
         if last is None or last.held is not None or await reader.stuck_reason():
-            return RunSnapshot(journal, None)
+            return snapshot
         # The texts have only whole seconds, but the alarm is exact.
         listed = [due_time_in(wait) for wait in last.waits]
         if last.alarm is not None and last.alarm // 1 in listed:
             listed[listed.index(last.alarm // 1)] = last.alarm
-        return RunSnapshot(journal, StoredTimers.of_waits(listed, last.alarm))
+        return snapshot._replace(timers=StoredTimers.of_waits(listed, last.alarm))
 
     async def prune(self, seconds: float, store: Store | None) -> Pruned:
         """Delete the runs that ended more than *seconds* ago.

@@ -51,12 +51,17 @@ from effactor_interpreters.durable.transactions.records import RecordKey
 from effactor_interpreters.storage.transactions import as_key
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Generator
+    from collections.abc import Awaitable, Callable, Generator
 
     from effactor.programs._program import Program
+    from effactor_interpreters.durable.records.steps import JournalName
+    from effactor_interpreters.durable.transactions.records import StoredRecord
 
 NewAttempt: TypeAlias = "Callable[[str, DurableCall | None], Attempt]"
 """A factory that takes the function's name and its `DurableCall`, and returns an `Attempt`."""
+
+ReadRecord: TypeAlias = "Callable[[JournalName, RecordKey], Awaitable[StoredRecord | None]]"
+"""Reads a record in a transaction of its own, and changes nothing."""
 
 
 def check_function(decorator: str, function: Callable[..., Any]) -> None:
@@ -76,18 +81,22 @@ class TransactionStep:
     Args:
         decorator: The decorator's name for error messages, such as "@transaction".
         supplied: How many leading arguments the step itself passes, such as a session.
+        read_record: Lets `check` read what the step has committed.
     """
 
     # The decorated function that users call, set by the method `decorated`. A test can use that
     # function as the key of a stub for this step, so `answer_keys` reads this attribute.
     __effactor_decorated__: object = None
 
-    def __init__(self, decorator: str, function: Callable[..., Any], supplied: int) -> None:
+    def __init__(
+        self, decorator: str, function: Callable[..., Any], supplied: int, read_record: ReadRecord
+    ) -> None:
         signature = lazy_annotations.signature(function)
         parameters = list(signature.parameters.values())[supplied:]
         self.__signature__: inspect.Signature = signature.replace(parameters=parameters)
         self.__name__: str = function.__name__
         self.__qualname__: str = function.__qualname__
+        self.read_record = read_record
         self._decorator = decorator
         self._function = function
         self._key_lock = threading.Lock()
@@ -214,9 +223,14 @@ class BlockingStep(TransactionStep):
     """The step for a synchronous function, which runs in a thread."""
 
     def __init__(
-        self, decorator: str, function: Callable[..., Any], supplied: int, new_attempt: NewAttempt
+        self,
+        decorator: str,
+        function: Callable[..., Any],
+        supplied: int,
+        new_attempt: NewAttempt,
+        read_record: ReadRecord,
     ) -> None:
-        super().__init__(decorator, function, supplied)
+        super().__init__(decorator, function, supplied, read_record)
         self._new_attempt = new_attempt
 
     def __call__(self, /, *args: object, **kwargs: object) -> object:
