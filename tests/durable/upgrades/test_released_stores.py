@@ -38,7 +38,7 @@ from releases.stored_names import (
     found_in_sqlite,
     found_on_temporal,
 )
-from releases.versions import FORMAT_6, OLDEST, code_of, environment_for
+from releases.versions import FORMAT_6, FORMAT_7, OLDEST, code_of, environment_for
 from temporal_servers import replay_histories
 
 from effactor import ActorSystem, SendOptions, free_ask, virtual
@@ -53,6 +53,7 @@ if TYPE_CHECKING:
 
 THIS_RELEASE: Final = JOURNALS / NEWEST
 NOT_IN_JOURNALS: Final[dict[str, set[str]]] = {
+    "tags of values": {"$frozendict", "$sentinel"},  # the samples must open on Python 3.14 too
     "kinds of needs": {"address"},  # it needs Redis
     "Need": {"failures"},  # only a track has it, until its next success
     # The journal of Postgres has requests, but we look for columns only in those of SQLite.
@@ -108,7 +109,9 @@ asyncio.run(begin(Stores(*sys.argv[1:])))
 """
 
 
-@pytest.mark.parametrize(("commit", "samples"), [(OLDEST, OLDEST), (FORMAT_6, "0.1.0")])
+@pytest.mark.parametrize(
+    ("commit", "samples"), [(OLDEST, OLDEST), (FORMAT_6, "0.1.0"), (FORMAT_7, "inboxes")]
+)
 def test_a_service_continues_on_temporal(
     commit: str,
     samples: str,
@@ -123,7 +126,7 @@ def test_a_service_continues_on_temporal(
     subprocess.run([sys.executable, "-c", BEGIN, *stores], env=variables, cwd=tmp_path, check=True)
     ends = asyncio.run(finish(stores))
     on_sqlite = json_of(JOURNALS / samples / "sqlite.json")
-    only_on_sql = {"edited", "rounds", "not begun", "terminated", "progress"}
+    only_on_sql = {"edited", "filling", "rounds", "not begun", "terminated", "progress"}
     # The id of that child has a random part.
     names = [name for name in on_sqlite.keys() - only_on_sql if not name.startswith("parent/")]
     assert {name: ends.get(name) for name in names} == {name: on_sqlite[name] for name in names}

@@ -13,6 +13,8 @@ import time
 from collections import defaultdict
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, field
+from datetime import datetime
+from enum import IntEnum
 from functools import partial
 from pathlib import PurePosixPath, PureWindowsPath
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, override
@@ -20,6 +22,7 @@ from unittest.mock import patch
 
 import msgspec
 from lives import waits
+from pydantic import BaseModel
 from releases.released_runs import Charge, DeclinedError, Item, Quote, raise_at_first
 from returns.io import IO, IOFailure, IOSuccess
 from sqlalchemy import NullPool, create_engine
@@ -141,6 +144,28 @@ def rare_values() -> list[object]:
         *(IO(1), IOSuccess(1), IOFailure(1), msgspec.UNSET, dataclasses.MISSING),
         *(Money("1 EUR"), Login("word"), error),
     ]
+
+
+class Page[T](BaseModel):
+    items: list[T]
+    made: datetime
+
+
+class Decline(IntEnum):
+    OTHER = 0
+
+    @classmethod
+    @override
+    def _missing_(cls, value: Any) -> Decline:
+        member = int.__new__(cls, value)
+        member._name_ = "OTHER"
+        member._value_ = value
+        return member
+
+
+def values_of_format_8() -> list[Any]:
+    page = Page[int | None].model_validate({"items": [1], "made": "2027-01-01T00:00+01:00"})
+    return [page, Decline(57)]
 
 
 # ------------------------------------------------------------ actors and steps
@@ -442,10 +467,17 @@ def queueing() -> Do[Any, Any]:
     return greeting, (yield from numbers.receive()), (yield from numbers.receive())
 
 
+@program
+def paging() -> Do[Any, Any]:
+    page, code = yield from free_call(values_of_format_8)
+    yield from free_wait_for_signal("go")
+    return type(page) is Page[int | None], page.made.tzname(), code
+
+
 PROGRAMS: Final[list[Any]] = [
     *(noted, waiting, declining, parent, yearly, cleaning, failing_cleanup, writing, patched),
     *(limited, retrying, impatient, resumed, edited, other_steps, in_rounds, tallying),
-    *(filling, sorting, queueing),
+    *(filling, sorting, queueing, paging),
 ]
 
 
@@ -524,6 +556,7 @@ async def _first_deployment(stores: Stores) -> None:
                 resumed,
                 limited,
                 queueing,
+                paging,
             ):
                 await durable.start(each(), id=each.__name__)
             await durable.start(tallying(Tally.note("a method as an argument")), id="tallying")
@@ -548,6 +581,7 @@ async def _first_deployment(stores: Stores) -> None:
                 "child",
                 "child of a cleanup",
                 "failing_cleanup",
+                "paging",
                 "patched",
                 "retrying",
                 "limited",

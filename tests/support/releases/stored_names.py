@@ -29,12 +29,14 @@ from effactor_interpreters.durable.sql.inbox import InboxKind
 from effactor_interpreters.durable.sql.marks import Mark
 from effactor_interpreters.storage.outbox.entries import EntryState
 from effactor_interpreters.storage.outbox.needs import Need
+from effactor_interpreters.storage.values.class_names import GENERIC, UNLISTED
 from effactor_interpreters.storage.values.forms import FORMS_BY_KEY
 
 Names: TypeAlias = dict[str, list[str]]
 Found: TypeAlias = defaultdict[str, set[str]]
 
 _PACKAGE: Final = Path(effactor_interpreters.__file__).parent
+_PREFIXES: Final = (f"${GENERIC}", f"${UNLISTED}")
 _OTHER_RECORDS: Final = {
     *("JournalEvent", "JournalEntry", "Reaction", "Unwinding", "HeldException", "Need"),
     *("StoredDifference", "RunWait", "TimeoutRank", "Omission"),
@@ -152,7 +154,7 @@ def declared_words() -> Names:
         "states of the outbox": get_args(EntryState),
         "words of events": _texts_of(events),
         "columns": [f"{table}.{column}" for table, column in columns],
-        "tags of values": [*FORMS_BY_KEY, *re.findall(r'"(\$\w+)"', writer)],
+        "tags of values": [*FORMS_BY_KEY, *_PREFIXES, *re.findall(r'"(\$\w+)"', writer)],
         "words of workflows": _texts_of(workflow_state),
         "fields of steps": [
             f"{name}.{field}"
@@ -181,6 +183,11 @@ def _words_in(text: str, group: str) -> set[str]:
     }
 
 
+def _tags_in(text: str, escapes: str = "") -> set[str]:
+    prefixes = {prefix for prefix in _PREFIXES if f'"{prefix}' in text}
+    return prefixes.union(re.findall(rf'"(\$\w+){escapes}"', text))
+
+
 def found_in_sqlite(sql: str) -> Found:
     found: Found = defaultdict(set)
     with closing(sqlite3.connect(":memory:")) as db:
@@ -193,7 +200,7 @@ def found_in_sqlite(sql: str) -> Found:
         for table, column in db.execute(_COLUMNS).fetchall():
             if db.execute(f"SELECT 1 FROM {table}").fetchone():  # noqa: S608 - of a test
                 found["columns"].add(f"{table}.{column}")
-    found["tags of values"] = set(re.findall(r'"(\$\w+)"', sql))
+    found["tags of values"] = _tags_in(sql)
     found["words of events"] = _words_in(sql, "words of events")
     return found
 
@@ -237,5 +244,5 @@ def found_on_temporal(release: Path) -> Found:
         json.loads(line, object_hook=add)
     for group in "words of workflows", "words of events":
         found[group] = _words_in("".join(texts), group)
-    found["tags of values"] = set(re.findall(r'"(\$\w+)\\*"', "".join(texts)))
+    found["tags of values"] = _tags_in("".join(texts), r"\\*")
     return found
