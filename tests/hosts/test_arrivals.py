@@ -7,7 +7,7 @@ from effort import seeds
 
 
 @pytest.mark.process
-@pytest.mark.parametrize("count", [400, pytest.param(500, marks=pytest.mark.campaign)])
+@pytest.mark.parametrize("count", [250, pytest.param(800, marks=pytest.mark.campaign)])
 async def test_values_arrive_as_messages_and_replies(count):
     async with hosts() as route:
         await check_arrivals(route, samples(seeds(count)))

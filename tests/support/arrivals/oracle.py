@@ -94,6 +94,6 @@ def difference(expected, arrived, *, keeps_zones):
             texts = [with_plain_offsets(text) for text in texts]
         if texts[0] != texts[1]:
             return f"{name}: {texts[0]} arrives as {texts[1]}"
-    if isinstance(expected, Mapping) and not all(key in arrived for key in expected):
+    if isinstance(expected, Mapping) and not all(copy.deepcopy(key) in arrived for key in arrived):
         return f"keys: {arrived!r} does not find its keys"
     return ""

@@ -56,6 +56,10 @@ SCALARS = {
     "bool": ["True", "False"],
     "str": ["''", "'ann'", "'é\\n'", "'\"ann\"'", "'12'", "'$tuple'", "'\\ud800'  # surrogate"],
     "bytes": ["b''", "b'ab'", "b'\\xff\\x00'  # binary"],
+    "bytearray": ["bytearray(b'ab')  # rare type"],
+    "range": ["range(1, 9, 2)  # rare type"],
+    "Counter[str]": ["Counter('abb')"],
+    "pydantic.HttpUrl": ["pydantic.HttpUrl('https://example.com/a')"],
     "complex": ["1 + 2j  # rare type"],
     "Decimal": ["Decimal('1.50')", "Decimal('1E+3')", "Decimal('-0')"],
     "Fraction": ["Fraction(1, 3)", "Fraction(4)"],
@@ -104,6 +108,13 @@ ENUMS = [
     ("enum.StrEnum", "A = 'a'\n_missing_ = classmethod(lambda cls, _: cls.A)", ["E('new')"]),
     ("enum.IntEnum", NEW_MEMBER.format("int.__new__(cls, code)", "'OTHER'"), UNLISTED),
     ("enum.IntEnum", NEW_MEMBER.format("int.__new__(cls, code)", "f'CODE_{code}'"), UNLISTED),
+    (
+        "enum.StrEnum",
+        NEW_MEMBER.format("str.__new__(cls, code)", "'OTHER'")
+        .replace("0", "'a'")
+        .replace("51", "'b'"),
+        ["E('b')", "E('new')  # unlisted member"],
+    ),
     ("enum.Enum", NEW_MEMBER.format("object.__new__(cls)", "'OTHER'"), UNLISTED),
 ]
 
@@ -120,6 +131,17 @@ class Feature(NamedTuple):
 CACHED_HASH = """
     def __hash__(self):
         return vars(self).setdefault("_hash", hash((HASH_SEED, self.a)))
+
+    def __getstate__(self):
+        return {name: value for name, value in vars(self).items() if name != "_hash"}
+"""
+CACHED_HASH_PROPERTY = """
+    @functools.cached_property
+    def _hash(self):
+        return hash((HASH_SEED, self.a))
+
+    def __hash__(self):
+        return self._hash
 
     def __getstate__(self):
         return {name: value for name, value in vars(self).items() if name != "_hash"}
@@ -162,11 +184,12 @@ DATACLASSES = [
     Feature("", "z: str = field(default='', repr=False)", ("CALL", "CALL(z='hush')")),
     Feature("", "z: int = field(default=0, compare=False)", ("CALL", "CALL(z=5)")),
     Feature("", "z: Any = field(default=0, compare=False)", ("CALL(z=(1, 2))  # undeclared",)),
-    Feature("", "z: int = field(default=0, init=False)", ("CALL", "changed(CALL, z=5)")),
+    Feature("", "z: int = field(default=0, init=False)", ("CALL", "changed(CALL, z=5)  # no init")),
     Feature("", COUNTED, CHANGED_AGAIN),
     Feature("", CACHE, WITH_CACHE),
     Feature("", NOTE, WITH_NOTE),
     Feature("", LOCK),
+    Feature("frozen=True", CACHED_HASH_PROPERTY, ("used(CALL, hash)",), is_hashable=True),
     Feature("frozen=True", CACHED_HASH, ("used(CALL, hash)",), is_hashable=True),
 ]
 ATTRS = [
@@ -181,6 +204,7 @@ ATTRS = [
     Feature("", "z: int = attrs.field(default=1, converter=lambda z: 2 * z)", CHANGED_AGAIN),
     Feature("", CACHE, WITH_CACHE),
     Feature("slots=False", NOTE, WITH_NOTE),
+    Feature("frozen=True, slots=False, eq=False", CACHED_HASH, ("used(CALL, hash)",)),
 ]
 MODELS = [
     Feature(),
@@ -191,7 +215,8 @@ MODELS = [
     Feature("", "z: UUID = pydantic.Field(default_factory=lambda: UUID(int=1))"),
     Feature("extra='allow'", "", ("CALL(y=1, x='a')", "CALL(x=(1, 2))  # undeclared")),
     Feature("extra='forbid'", OPTIONAL, WITH_OPTIONAL),
-    Feature("use_enum_values=True"),
+    Feature("use_enum_values=True", "", CHANGED_AGAIN),
+    Feature("validate_assignment=True", OPTIONAL, ("changed(CALL, z='x')",)),
     Feature("", "z: int = pydantic.Field(0, alias='Z')", ("CALL", "CALL(Z=5)")),
     Feature("", "z: int = pydantic.Field(0, exclude=True)", ("CALL", "CALL(z=5)  # excluded")),
     Feature("", "z: Annotated[int, pydantic.AfterValidator(abs)] = 0", ("CALL(z=-5)",)),
@@ -274,7 +299,7 @@ class Writer:
 
     def kind(self, depth, *, hashable=False):
         if depth <= 0:
-            leaves = [self.scalar] * 6 + [self.enum] * 2 + [self.subclass_of_scalar]
+            leaves = [self.scalar] * 6 + [self.enum] * 2 + [self.subclass_of_builtin]
             if HAS_NEW_BUILTINS:
                 leaves.append(self.sentinel)
             return self.draw.choice(leaves)()
@@ -296,14 +321,21 @@ class Writer:
         ]
         return Kind(name, lambda: self.one_of(expressions))
 
-    def subclass_of_scalar(self):
+    def subclass_of_builtin(self):
         name = self.name("S")
         base, argument = self.draw.choice(
-            [("str", "'ann'"), ("int", "7"), ("float", "1.5"), ("Decimal", "'1.50'")]
+            [
+                ("str", "'ann'"),
+                ("int", "7"),
+                ("float", "1.5"),
+                ("Decimal", "'1.50'"),
+                ("list", "[1]"),
+                ("dict", "a=1"),
+            ]
         )
         self.define(f"class {name}({base}):", NOTE)
         annotation = self.draw.choice([name, name, base])
-        trait = "subclass of a scalar" if annotation == name else "other class"
+        trait = "subclass of a builtin" if annotation == name else "other class"
         call = f"{name}({argument})"
         values = [f"{call}  # {trait}", WITH_NOTE[1].replace("CALL", call)]
         return Kind(annotation, lambda: self.one_of(values))
@@ -437,6 +469,8 @@ class Writer:
             subclass = self.name("C")
             header = library.subclass_header.format(subclass, feature.options, annotation)
             self.define(header, "card: str = '4242'")
+            if defined_name != name:
+                self.traits.add("inherited type argument")  # which pydantic takes for `Any`
             if self.draw.random() < 0.5:
                 annotation = subclass
             constructors = [subclass if annotation == subclass else f"{subclass}  # other class"]
@@ -502,6 +536,10 @@ def is_valid(source, module):
         with warnings.catch_warnings(action="error"):
             exec(code, vars(module))  # noqa: S102
             module.make()
+            for definition in list(vars(module).values()):
+                if getattr(definition, "__module__", "") == module.__name__:
+                    getattr(definition, "__value__", None)  # an alias is evaluated on demand
+                    getattr(definition, "__annotations__", None)  # and so is an annotation
     except TypeError, ValueError, RuntimeError, Warning:
         return False
     return True
