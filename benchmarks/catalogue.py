@@ -40,6 +40,7 @@ MODULES: Final = {
     "values": "stored_values",
     "check": "checking",
     "inboxes": "inboxes",
+    "runs": "runs",
     "on_postgres": "on_postgres",
     "commits": "commits",
     "replicas": "replicas",

@@ -25,11 +25,13 @@ ENGINES: dict[str, Callable[[pytest.FixtureRequest], Engine]] = {
 }
 _MORE_ENGINES: dict[str, Callable[[pytest.FixtureRequest], Engine]] = {
     "run_free": lambda _: Engine(None, {}),
+    "simulated-run_free": lambda _: Engine(None, {}),
     "pgbouncer": lambda request: Engine(request.getfixturevalue("pgbouncer_url"), {}),
 }
 """Those that a test must ask for by name."""
 _WITHOUT_DURABLE = "run_free"  # its `Engine` is nowhere
-_QUICK = {"simulated", _WITHOUT_DURABLE}
+_SIMULATED = {"simulated", "simulated-run_free"}
+_QUICK = {*_SIMULATED, _WITHOUT_DURABLE}
 
 
 def on_engines(*kinds: str) -> Callable[[EngineTest], CollectedTest]:
@@ -38,7 +40,7 @@ def on_engines(*kinds: str) -> Callable[[EngineTest], CollectedTest]:
     def decorate(test: EngineTest) -> CollectedTest:
         def run(kind: str, seeds: tuple[int, ...], request: pytest.FixtureRequest) -> None:
             engine = (ENGINES | _MORE_ENGINES)[kind](request)
-            if kind == "simulated":
+            if kind in _SIMULATED:
                 run_in_orders(lambda: test(engine), seeds)
             else:
                 asyncio.run(test(engine))

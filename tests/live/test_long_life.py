@@ -58,6 +58,7 @@ from effactor.middleware import RateLimitMiddleware, RetryMiddleware
 from effactor.programs import Operation, never
 from effactor.topics import Subscription, free_subscribe, free_unsubscribe, topic
 from effactor_interpreters.runtime.state import system as system_state
+from effactor_interpreters.runtime.system import runs_in_memory
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable
@@ -451,8 +452,9 @@ async def runs(service: Service, key: str) -> None:
     await fails(run(free_call(explode, key).retry(recurs(1), on=PlannedError)))
     await fails(run(Unsupported()))
     await run(free_run_child(job(key), id=f"child-{key}"))
-    # No `id=`: the system promises to remember such an id, so that it starts no second run.
-    await run(free_start(job(key)))
+    await run(free_start(job(key), id=f"started-{key}"))
+    await service.system.runs.start(free_run_child(job(key), id=f"leg-{key}"), id=key)
+    await service.system.runs.signal(key, f"unread-{key}", key=key)
     await run(free_start(job("raise")))
     await asyncio.sleep(1)
 
@@ -536,6 +538,7 @@ def test_a_feature_that_is_used_with_ever_new_keys_leaves_nothing_in_memory(
     # pytest would keep each log record, and with it the traceback.
     monkeypatch.setattr(logging.Logger, "callHandlers", discard_record)
     monkeypatch.setattr(system_state, "_STOPPED_PATHS", 10)
+    monkeypatch.setattr(runs_in_memory, "REMEMBERED_RUNS", 10)
 
     async def main() -> Counter[str]:
         store = str(tmp_path / "state.db") if feature is persistent_actors else None

@@ -469,3 +469,13 @@ def test_a_simulation_is_traced_and_the_spans_of_a_crashed_actor_end() -> None:
 
     assert simulate(scenario).error is None
     assert traced.paths() == ["run request > request > handle str > nap > call sleep"]
+
+
+async def test_a_run_with_an_id_continues_the_trace_of_its_starter(system: ActorSystem) -> None:
+    traced = Traced()
+    trace_messages(system, traced.provider)
+    with traced.tracer.start_as_current_span("request"):
+        await system.runs.start(free_sleep(1).named("ride"), id="r7")
+    await system.runs.result("r7")
+    assert traced.paths() == ["request > run ride > ride"]
+    assert (traced.first("run ride").attributes or {})["effactor.run"] == "r7"

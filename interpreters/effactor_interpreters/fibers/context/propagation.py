@@ -320,6 +320,7 @@ class CarryingFiber(Fiber[Owner_co]):
     is_replayed: Callable[[], bool] = staticmethod(_is_never_replayed)
     is_in_span_of_message: bool = False
     _has_variables_set: bool = False
+    _is_scheduled_root: bool = False  # true from `begin_with` until the span of the run is open
     span: CurrentSpan | None = None  # the span of the operation that the fiber is waiting for
 
     @override
@@ -357,6 +358,11 @@ class CarryingFiber(Fiber[Owner_co]):
         return super().start(program)
 
     @override
+    def begin_with(self, program: AnyProgram) -> None:
+        self._is_scheduled_root = True
+        super().begin_with(program)
+
+    @override
     def turn(self) -> Exit[Any, Any] | None:
         return self._with_values(self._later_turn)
 
@@ -365,6 +371,10 @@ class CarryingFiber(Fiber[Owner_co]):
         if span is not None:
             kind, value = self._resumption
             span.end(kind, value)
+        if self._is_scheduled_root and not self.interrupted:
+            self._is_scheduled_root = False
+            _, program = self._resumption
+            return self._first_turn(program)
         return super().turn()
 
     def _take_span(self) -> CurrentSpan | None:

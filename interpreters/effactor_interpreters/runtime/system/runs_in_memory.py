@@ -28,7 +28,7 @@ from effactor.programs._again import in_rounds
 from effactor.programs._errors import RunCancelled
 from effactor.programs._exits import Died, Interrupted, Succeeded
 from effactor.programs._names import name_of
-from effactor.programs._program import Block
+from effactor.programs._program import Block, Handle
 from effactor.programs._runs import (
     FAILED_BEFORE,
     check_run_id,
@@ -83,10 +83,18 @@ class _Content(NamedTuple):
     Attributes:
         name: The name of the workflow.
         compared: The digest of a call, or else the program itself.
+        handlers: The tables of the `handle` calls around the program.
     """
 
     name: str
     compared: object
+    handlers: tuple[object, ...]
+
+    def matches(self, other: _Content) -> bool:
+        """Compare as `Durable` does, which takes a call with or without its handlers."""
+        if self.handlers and other.handlers and self.handlers != other.handlers:
+            return False
+        return self.compared == other.compared
 
 
 @final
@@ -181,11 +189,15 @@ class RunTable(Part):
             except TypeError as error:
                 outcome = Died(error)
         is_awaited = any(not waiter.done() for waiter in run.waiters)
-        is_killed = owner.fiber.outcome is None
+        is_killed = owner.fiber.outcome is None  # by the simulator, which never resumes the run
         if not (is_awaited or is_killed or isinstance(outcome, Succeeded | Interrupted)):
             log_lost_error(owner.fiber, f"the run {quoted(run.id)} has failed", error_of(outcome))
         self.end(run, outcome)
-        if not is_killed:
+        if is_killed:
+            for child in list(self.by_id.values()):
+                if child.fiber is not None and child.fiber.owner is owner:
+                    self.end(child, outcome)
+        else:
             self._system.forget_run(owner)
 
     def end(self, run: _Run, outcome: Exit[Any, Any]) -> None:
@@ -244,7 +256,7 @@ class RunsInMemory:
         run = self._table.by_id.get(run_id)
         if run is None:
             return self._table.begin(run_id, content, in_rounds(program))
-        if run.content != content:
+        if not run.content.matches(content):
             raise other_start_error(where, run_id, run.content.name, content.name)
         return run
 
@@ -311,9 +323,13 @@ def _full_path(system: System, run_id: str) -> str:
 def _content_of(where: str, system: System, program: AnyProgram, *, is_compared: bool) -> _Content:
     """Return what identifies *program*. If it *is_compared*, refuse a call too large for that."""
     name = name_of(program)
-    if not isinstance(program, Block):
-        return _Content(name, program)
-    call = cast("Block[Any, Any, Any]", program)
+    call = program
+    handlers: tuple[object, ...] = ()
+    while isinstance(call, Handle):
+        handlers += (call.table,)
+        call = call.source
+    if not isinstance(call, Block):
+        return _Content(name, program, handlers)
     arguments: object = [call.args, call.kwargs]
     with suppress(TypeError):  # if the arguments do not fit, the run itself reports that
         bound = signature(cast("Any", call.function).function).bind(*call.args, **call.kwargs)
@@ -330,7 +346,7 @@ def _content_of(where: str, system: System, program: AnyProgram, *, is_compared:
     except Unencodable as error:
         subject = f"{where}: the call of {name}"
         raise unencodable_as(subject, subject, error.reason) from None
-    return _Content(name, digest)
+    return _Content(name, digest, handlers)
 
 
 # ------------------------------------------------------------ the operations of programs
@@ -362,7 +378,7 @@ def start_independent(operation: StartIndependent[str], fiber: Fiber[Sender]) ->
         # Like a fork, the new run inherits the effect handlers of the program that starts it.
         program = AmongHandlers(in_rounds(operation.call), fiber.effects, fiber.table)
         table.begin(run_id, content, program)
-    elif table.by_id[run_id].content != content:
+    elif not table.by_id[run_id].content.matches(content):
         raise other_call_error(run_id)
     return run_id
 

@@ -31,7 +31,7 @@ class Runs(Protocol):
 
         Raises:
             ValueError: If the id is in use for another workflow, or for other arguments. In memory,
-                a program that is no plain call of a workflow is compared with `==`.
+                a program that is more than a call and its `handle` is compared with `==`.
             ActorStopped: In memory, if the system is shutting down.
         """
         ...

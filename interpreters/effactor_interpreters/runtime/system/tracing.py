@@ -35,7 +35,8 @@ def trace_messages(
     class), `effactor.seconds_waited` (in the mailbox), `effactor.attempt` (from 1), `effactor.step`
     (the `step_key()`), `error.type`, and `effactor.outcome`: "failed", "raised", "interrupted",
     "stashed", or "abandoned" if the program will not continue in this process. A success has none.
-    The spans of starts and signals have `effactor.run`, and the spans of topics have `messaging.*`.
+    The spans of starts, of signals and of `system.runs` have `effactor.run`, and the spans of
+    topics have `messaging.*`.
 
     Args:
         system: The actor system; for an `AgentSystem`, its `actor_system`.

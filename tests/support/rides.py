@@ -1,0 +1,100 @@
+"""Workflows and service functions that know only `Runs`, for the tests of runs with ids."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, Final
+
+from effactor import (
+    Do,
+    fail,
+    free_run_child,
+    free_start,
+    free_wait_for_signal,
+    program,
+    race,
+)
+from effactor.errors import RunCancelled
+from effactor.programs import Again
+
+if TYPE_CHECKING:
+    from effactor import Runs
+
+
+class NoDriver(Exception):
+    pass
+
+
+@program
+def ride(rider: str, stops: int = 1) -> Do[list[object]]:
+    """Return the rider, and the values of *stops* signals called "stop"."""
+    seen: list[object] = [rider]
+    for _ in range(stops):
+        place = yield from free_wait_for_signal("stop")
+        seen.append(place)
+    return seen
+
+
+@program
+def refused_ride() -> Do[None, NoDriver]:
+    yield from free_wait_for_signal("stop")
+    yield from fail(NoDriver())
+
+
+@program
+def paid_ride() -> Do[object]:
+    """However this ends, its cleanup waits for the signal "paid"."""
+    return (yield from free_wait_for_signal("stop").ensure(free_wait_for_signal("paid")))
+
+
+@program
+def first_of_two() -> Do[list[object]]:
+    """After the signal "go", race for "stop" and "paid" twice."""
+    yield from free_wait_for_signal("go")
+    either = race(free_wait_for_signal("stop", int), free_wait_for_signal("paid"))
+    first = yield from either
+    second = yield from either
+    return [first, second]
+
+
+@program
+def shuttle(seen: tuple[object, ...] = ()) -> Do[tuple[object, ...] | Again]:
+    seen += ((yield from free_wait_for_signal("stop")),)
+    return seen if len(seen) == 2 else Again(shuttle(seen))
+
+
+@program
+def tour(leg: str | None) -> Do[list[object]]:
+    """Run a ride as a child with the id *leg*, and then wait for a signal of the same name."""
+    first: object
+    try:
+        first = yield from free_run_child(ride("leg"), id=leg)
+    except (RunCancelled, ValueError) as error:
+        first = str(error)
+    return [first, (yield from free_wait_for_signal("stop"))]
+
+
+@program
+def dispatcher(run: str) -> Do[str]:
+    try:
+        return (yield from free_start(ride("ada"), id=run))
+    except ValueError as error:
+        return str(error)
+
+
+WORKFLOWS: Final[tuple[Any, ...]] = (
+    ride,
+    refused_ride,
+    paid_ride,
+    first_of_two,
+    shuttle,
+    tour,
+    dispatcher,
+)
+
+
+async def book(runs: Runs, run: str, rider: str) -> None:
+    await runs.start(ride(rider), id=run)
+
+
+async def stop(runs: Runs, run: str, place: object, event: str | None = None) -> None:
+    await runs.signal(run, "stop", place, key=event)
