@@ -82,6 +82,8 @@ def declared_fields(cls: Any) -> tuple[DeclaredField, ...] | None:
 
 def pydantic_extras(value: object) -> list[tuple[str, object]]:
     """Return a pydantic model's extra (undeclared) fields and their values, sorted by name."""
+    if not hasattr(type(value), "__pydantic_extra__"):
+        return []  # the `__getattr__` of another class may raise or return anything
     extras: dict[str, object] = getattr(value, "__pydantic_extra__", None) or {}
     return sorted(extras.items())
 

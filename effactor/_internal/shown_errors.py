@@ -59,8 +59,8 @@ def cause_or_context(error: BaseException) -> BaseException | None:
 
 def _parts(error: BaseException) -> list[BaseException]:
     """List the cause or context of *error*, and its members if it is an exception group."""
-    members = error.exceptions if isinstance(error, BaseExceptionGroup) else ()  # pyright: ignore[reportUnknownMemberType, reportUnknownVariableType]
     earlier = error.__cause__ if error.__suppress_context__ else cause_or_context(error)
+    members = error.exceptions if isinstance(error, BaseExceptionGroup) else ()  # pyright: ignore[reportUnknownMemberType, reportUnknownVariableType]
     return [*members] if earlier is None else [earlier, *members]
 
 

@@ -61,6 +61,13 @@ class DetailsError(Exception):
         return self.args[0] if name == "text" else None
 
 
+class KeyedError(Exception):
+    """Any attribute is one of its details, and raises `KeyError` if it has no such detail."""
+
+    def __getattr__(self, name: str) -> object:
+        return {"text": self.args[0]}[name]
+
+
 ERRORS: Final[dict[str, type[Exception]]] = {
     "frozen": FrozenError,
     "false": FalseError,
@@ -70,6 +77,7 @@ ERRORS: Final[dict[str, type[Exception]]] = {
     "slots": SlotsError,
     "pydantic": PydanticError,
     "any attribute": DetailsError,
+    "KeyError for attributes": KeyedError,
 }
 """Each class takes one string, which becomes its attribute `text`."""
 

@@ -21,7 +21,7 @@ from __future__ import annotations
 from asyncio import CancelledError, Future, Task
 from functools import partial
 from threading import get_ident
-from typing import TYPE_CHECKING, Any, Final, override
+from typing import TYPE_CHECKING, Any, Final, cast, override
 
 from effactor._internal.arguments import Duration
 from effactor._internal.quoting import quoted
@@ -256,10 +256,10 @@ class ActorCell(Cell):
         For a hook, omit *message*. Return `STASHED` if the program stashed the message.
         """
         while type(work) not in PLAIN_REPLY_TYPES and is_work(work):
-            if isinstance(work, GENERATOR):
+            if type(work) is GENERATOR:
                 raise _not_a_reply(self, message, work)
-            if isinstance(work, Program):
-                program: Program[Any, Any, Any] = work  # pyright: ignore[reportUnknownVariableType]
+            if issubclass(type(work), Program):
+                program: Program[Any, Any, Any] = work
                 self.handling: object = message
                 try:
                     work = yield from self.run_program(program)
@@ -277,10 +277,11 @@ class ActorCell(Cell):
                     raise unrun_result(work, program)
                 break
             awaited = work
-            work = yield from (work if type(work) in _ITERABLE_WORK else as_coroutine(work))
+            steps = work if type(work) in _ITERABLE_WORK else as_coroutine(work)
+            work = yield from cast("Steps[Any]", steps)
             if work is awaited:  # the result of a client or a pool that connects when it is awaited
                 break
-        return work  # pyright: ignore[reportUnknownVariableType]
+        return work
 
     @override
     @coroutine
