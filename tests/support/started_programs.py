@@ -22,7 +22,7 @@ _ON_EACH_MACHINE = {"git", "make", "sh", "bash", "uname", "ldconfig", "gcc", "ld
 def _is_on_each_machine(program):
     path = Path(shutil.which(program) or program)
     is_of_python = path.parent == Path(sys.executable).parent or path.name.startswith("python")
-    return is_of_python or path.name in _ON_EACH_MACHINE
+    return is_of_python or path.parent.name == ".ci" or path.name in _ON_EACH_MACHINE
 
 
 @contextmanager
