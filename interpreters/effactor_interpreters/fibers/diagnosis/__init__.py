@@ -8,7 +8,6 @@
 * `phrases`: texts that remember which tasks they mention, so that reports can rename the tasks
 * `stub_keys`: the keys of `answers=` and `sim.answer` that can never match a call
 * `source_lines`, `fiber_watcher`: the line at which code waits; the frames of a running fiber
-* `waiting_frames`: the chain of workflows in which a program waits
 * `user_code`: which files are the user's, also if the application is installed
 
 Does not belong here: what a program does after an error (that is in `frames` and `cleanups`).
