@@ -14,6 +14,7 @@ from effactor._internal.quoting import outlined
 from effactor.errors import Undecodable, Unencodable
 from effactor.interpreters import dry_run
 from effactor.programs import checkpoint, step_key
+from effactor.topics import Codec
 from effactor_interpreters.durable.records.events import JournalEvent
 from effactor_interpreters.durable.records.formats import format_of
 from effactor_interpreters.storage.values import Values, shares_mutable_part, shown
@@ -101,6 +102,34 @@ def test_the_digests_of_format_7_stay_the_same():
         Values().digest([frozendict(a=1), Profile(limits=frozendict(a=1))], is_key=True)
         == "534f67b847abe9e9"
     )
+
+
+@dataclass(frozen=True)
+class Plan:
+    limits: frozendict[str, int] = field(default_factory=frozendict)
+
+
+def test_a_default_factory_and_an_exception_have_the_digests_of_format_7():
+    assert Values().digest(Plan(), is_key=True) == "6ab1c26184c7b343"
+    assert Values().strict_digest(ValueError(frozendict(a=1))) == "62eb2c23b8a7a7a1"
+
+
+def test_a_registered_frozendict_keeps_its_codec_and_its_digest():
+    codec = Codec().with_(frozendict, encode=dict, decode=frozendict)
+    values = Values(conversions=codec._conversions)
+    assert values.strict_digest(frozendict(a=1)) == "fcc28553049b82c1"
+    assert values.dumps(frozendict(a=1)).startswith('{"$registered"')
+
+
+class NotGiven(Exception):
+    pass
+
+
+def test_an_exception_of_an_unloaded_library_may_hold_its_sentinel():
+    error = NotGiven(NOT_FOUND)
+    substitute = Values().loads(Values().dumps(error).replace(HERE, "library"))
+    assert Values().strict_digest(substitute) == Values().strict_digest(error)
+    assert '{"$sentinel":"library:NOT_FOUND"}' in Values().dumps(substitute)
 
 
 @pytest.mark.parametrize(

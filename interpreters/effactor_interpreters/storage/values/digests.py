@@ -55,7 +55,7 @@ from effactor.topics._topic import Topic
 from effactor_interpreters.storage.values import models
 from effactor_interpreters.storage.values.class_names import declared_name, origin_of
 from effactor_interpreters.storage.values.exception_classes import STORED_VALIDATION, original_of
-from effactor_interpreters.storage.values.forms import form_of, simplify_clock
+from effactor_interpreters.storage.values.forms import SENTINEL_FORM, form_of, simplify_clock
 from effactor_interpreters.storage.values.layouts import (
     Layout,
     constant_defaults,
@@ -200,6 +200,9 @@ class Digester:
         return f"{type(entries).__name__}({','.join(sorted(pairs))})"
 
     def _frozendict(self, entries: Any) -> str:
+        conversion = self._vocabulary.conversion_of(FROZENDICT)
+        if conversion is not None:
+            return self._registered(entries, conversion)
         self._frozendict_count += 1
         return self._opaque(entries) if self._is_key else self._mapping(entries)
 
@@ -223,6 +226,8 @@ class Digester:
     def _placeholder(self, value: Omitted) -> str:
         type_name = value.__omission__.type_name
         part = value.__unloaded__
+        if part is not None and part.class_name == SENTINEL_FORM.tag:
+            return self._text(NO_DEFAULT)  # all sentinels have one string
         if part is not None and isinstance(part.data, str):
             return f"{type_name}.{part.data}"
         if part is not None:
@@ -298,7 +303,12 @@ class Digester:
         for name, content in take_apart(error).attributes.items():
             if name not in layout.fields and id(content) not in argument_ids:
                 field_values.append((name, content))
-        text = self._with_fields(error, field_values, described)
+        is_key = self._is_key
+        self._is_key = True  # format 7 has hashed an exception without its `frozendict`s
+        try:
+            text = self._with_fields(error, field_values, described)
+        finally:
+            self._is_key = is_key
         # Do not report an exception's unsupported parts. They are omitted when it is stored, so a
         # replay could not compare them anyway.
         del self.uncovered[uncovered_before:]

@@ -55,6 +55,7 @@ from effactor_interpreters.storage.values.exception_classes import (
     STORED_VALIDATION,
     StoredClass,
 )
+from effactor_interpreters.storage.values.forms import SENTINEL_FORM
 from effactor_interpreters.storage.values.layouts import Layout, layout_of
 from effactor_interpreters.storage.values.objects import (
     checked_attribute,
@@ -390,20 +391,25 @@ def _placeholder_if_unloaded(data: object, path: str, reader: ValueReader) -> ob
     part = _object_in(data)
     if part is None:
         return data
-    class_name, *arguments = names_in(part.class_name)
-    has_class = reader.vocabulary.classes.find_if_loaded(class_name) is not None
-    if has_class and all(is_always_found(n) or is_loaded(n.partition(":")[0]) for n in arguments):
+    if part.class_name == SENTINEL_FORM.tag:
+        class_name = part.class_name
+        variables = [expect(part.data, str)]
+    else:
+        class_name, *variables = names_in(part.class_name)
+        if reader.vocabulary.classes.find_if_loaded(class_name) is None:
+            variables = [class_name]
+    if all(is_always_found(name) or is_loaded(name.partition(":")[0]) for name in variables):
         return data
     type_name = re.split("[:.=]", class_name)[-1]
     return Omitted(Omission(path, type_name, text_of_data(data)), unloaded=part)
 
 
 def _object_in(data: Any) -> UnloadedPart | None:
-    """Split *data* if it is a stored object or a member of an enum, but no exception."""
+    """Split *data* if it is a stored object, a member of an enum or a sentinel, but no exception."""
     if class_of(data) is not dict or len(data) != 1:
         return None
     [(tag, content)] = data.items()
-    if not tag.startswith("$") or not names_in(tag[1:]):
+    if not tag.startswith("$") or not (names_in(tag[1:]) or tag[1:] == SENTINEL_FORM.tag):
         return None
     if class_of(content) is dict and ("!args" in content or "!exceptions" in content):
         return None

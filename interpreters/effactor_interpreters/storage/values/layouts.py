@@ -27,6 +27,7 @@ from effactor._internal.attributes import (
 from effactor._internal.declared import NO_DEFAULT, DeclaredField, declared_fields
 from effactor._internal.lazy_imports import resolving
 from effactor._internal.quoting import class_of, names_in_repr
+from effactor._internal.standard_types import FROZENDICT
 from effactor._internal.subclasses import (
     BASES,
     BuiltinBase,
@@ -170,7 +171,8 @@ def _is_constant(factory: Any) -> bool:
         return False
     declared = declared_fields(cls)
     if declared is None:
-        return cls is list or cls in FORMS
+        # The digests of format 7 have a field that `frozendict` is the factory of.
+        return cls is list or (cls in FORMS and cls is not FROZENDICT)
     return all(field.factory is None or _is_constant(field.factory) for field in declared)
 
 

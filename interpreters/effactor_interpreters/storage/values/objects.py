@@ -127,7 +127,7 @@ def object_writer(
 
 def _refuse_missing(value: object, name: str, layout: Layout) -> None:
     """Refuse a field that holds `dataclasses.MISSING`, if we would read it as not set."""
-    is_kept = layout.is_struct or isinstance(value, tuple)
+    is_kept = layout.is_struct or tuple in layout.cls.__mro__
     if is_kept or not hasattr(value, name) or members_of(layout.cls).get(name) is NO_DEFAULT:
         return
     reason = "dataclasses.MISSING stands for a field that is not set; use None, or an enum's member"

@@ -52,7 +52,7 @@ def attributes_of_copy(value: Any, layout: Layout) -> dict[str, object]:
 
 
 def _scratch_copy(value: Any, state: object, layout: Layout) -> object:
-    fields = {name: getattr(value, name, NO_DEFAULT) for name in layout.fields}
+    fields: dict[str, object] = {name: getattr(value, name, NO_DEFAULT) for name in layout.fields}
     plain = None if layout.base is None else layout.base.plain(value)
     copy: Any = instance_maker(layout)(fields, plain)
     copy.__setstate__(state)

@@ -145,10 +145,7 @@ class GenericTags:
         types = [self._type(argument) for argument in spelling.arguments[:count]]
         values = [self._value(argument) for argument in spelling.arguments[count:]]
         arguments = (*types, *values)
-        is_generic = getattr(found, "__module__", None) in _MODULES_OF_GENERICS or (
-            not isinstance(found, type) or Generic in found.__mro__
-        )
-        if is_generic:
+        if _may_take_arguments(found):
             try:
                 return found[arguments[0] if len(arguments) == 1 else arguments]
             except TypeError:
@@ -198,6 +195,13 @@ def _count_of_types(generic: object, count_of_arguments: int) -> int:
     if generic is Literal:
         return 0
     return 1 if generic is Annotated else count_of_arguments
+
+
+def _may_take_arguments(hint: object) -> bool:
+    """Return whether a tag may subscript *hint*. With other classes, that could do anything."""
+    if not isinstance(hint, type):
+        return True
+    return Generic in hint.__mro__ or hint.__module__ in _MODULES_OF_GENERICS
 
 
 def _is_type(value: object) -> bool:

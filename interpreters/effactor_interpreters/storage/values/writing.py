@@ -27,6 +27,7 @@ from typing import TYPE_CHECKING, Any, Final, final
 from effactor._internal.declared import NO_DEFAULT
 from effactor._internal.quoting import class_of, outlined, quoted
 from effactor._internal.sizes import over_limit
+from effactor._internal.standard_types import FROZENDICT
 from effactor._internal.subclasses import as_builtin_value
 from effactor.actors._run_inbox import INBOX_REFUSAL, RunInbox
 from effactor.programs._exits import FailedWith, Succeeded
@@ -259,6 +260,13 @@ class ValueWriter:
     def _write_extended(self, parts: list[object]) -> object:
         return {"$extension": self._write_items(parts)}
 
+    def _write_frozendict(self, entries: object) -> object:
+        # For format 7 a user had to register this type, and the digests depend on that.
+        conversion = self.vocabulary.conversion_of(FROZENDICT)
+        if conversion is not None:
+            return self._write_registered(entries, conversion)
+        return self._write_form(entries, FORMS[FROZENDICT])
+
     def _write_sentinel(self, value: object) -> object:
         form = FORMS[type(value)] if value is NO_DEFAULT else SENTINEL_FORM
         return self._write_form(value, form)
@@ -376,6 +384,7 @@ _WRITERS_OF_BUILTINS: Final[dict[type[Any], Write]] = {
     **{cls: _form_writer(cls, form) for cls, form in FORMS.items()},
     list: ValueWriter._write_items,
     dict: ValueWriter._write_dict,
+    **({} if FROZENDICT is None else {FROZENDICT: _checking(ValueWriter._write_frozendict)}),
     type(NO_DEFAULT): ValueWriter._write_sentinel,
     **dict.fromkeys([set, frozenset], _checking(ValueWriter._write_set)),
     **dict.fromkeys([Omitted, OmittedError], _checking(ValueWriter._write_omitted)),
