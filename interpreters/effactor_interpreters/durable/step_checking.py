@@ -67,9 +67,9 @@ def repeated_steps(
     repeatable = [position for position in begun if position not in ended]
     repeatable += [*machine._requests.repeatable_steps.positions(), held_position]
     for position in dict.fromkeys(repeatable):
-        step = begun.get(position)
-        if step is None or machine._requests.is_stopping(position):
+        if position not in begun or machine._requests.is_stopping(position):
             continue
+        step = begun[position]
         if not _has_result(step, outcomes.get(position), machine.values):
             found.append(RepeatedStep(step, positions[step.key, step.rejected_results]))
     return found

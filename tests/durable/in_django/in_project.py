@@ -37,6 +37,7 @@ from effactor.errors import RunStuck, Unencodable
 from effactor.programs import free_cron, step_progress
 from effactor.testing import crash_sweep
 from effactor.topics import topic
+from effactor_interpreters.durable.performing.performer import Performer
 from shop import workflows
 
 if TYPE_CHECKING:
@@ -660,6 +661,35 @@ def test_renames_reach_the_eager_worker(settings: Any) -> None:
         durable.start(of_test(), id="r")
         durable.signal("r", "price", {"euros": 5})
         assert durable.result("r") == Price(500)
+
+
+@atomic
+def quote() -> Price:
+    return Price(500)
+
+
+@commits
+def test_the_check_decodes_the_result_that_an_open_step_has_committed(
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    perform = Performer.perform
+    has_committed = threading.Event()
+
+    async def lose_outcome(*args: Any, **kwargs: Any) -> None:
+        await perform(*args, **kwargs)
+        has_committed.set()
+        raise asyncio.CancelledError
+
+    monkeypatch.setattr(Performer, "perform", lose_outcome)
+    workflows.STEPS[:] = [quote]
+    with worker():
+        durable.start(of_test(), id="r")
+        assert has_committed.wait(WAIT)
+    call_command("effactor", "check")
+    monkeypatch.delitem(globals(), "Price")
+    with pytest.raises(SystemExit, match="1"):
+        call_command("effactor", "check")
+    assert "it has committed, but its result cannot be read" in capsys.readouterr().out
 
 
 @pytest.mark.parametrize("wrong", ["shop.nowhere.RENAMES", {"shop.Nothing.a": "b"}, ["a"]])

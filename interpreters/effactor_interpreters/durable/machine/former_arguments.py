@@ -86,8 +86,10 @@ def _with_texts(value: Any, texts: list[RewrittenText], values: Values) -> Any:
     if cls is str:
         return next((each.former for each in texts if each.current is value), value)
     restore = partial(_with_texts, texts=texts, values=values)
-    if cls is tuple or cls is list:
-        return cls(map(restore, value))
+    if cls is tuple:
+        return tuple(map(restore, value))
+    if cls is list:
+        return list(map(restore, value))
     if cls is dict:
         return {restore(key): restore(item) for key, item in value.items()}
     if cls is partial:
