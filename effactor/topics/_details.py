@@ -234,7 +234,7 @@ class Comparison:
             other = arrived[index]
             cls = type(one)
             if cls is not type(other):
-                compare = _across_classes
+                compare: Compare = _across_classes
             elif cls in _PLAIN and one == other:
                 continue
             else:

@@ -83,7 +83,7 @@ def test_the_entries_of_redis_are_read(stored: Any, *, has_new_fields: bool) -> 
     if has_new_fields:
         fields[b"new"] = b"1"
         fields[b"options"] = fields[b"options"].replace(b"{", b'{"new": 1, ', 1)
-        described[0]["attributes"]["code"].append("new")
+        described[0]["attributes"]["code"][3:] = ["", "new"]  # after its optional details
         described.append("new")
     options = SendOptions(id="m", correlation_id="c", headers={"tenant": "a"}, time_to_live=9.0)
     read = encoding.read_message(Entry(b"1-0", fields), CODEC)
@@ -107,7 +107,7 @@ def test_tables_and_joins_are_restored(stored: Any, *, has_new_fields: bool) -> 
                 if key == "#latest":
                     entries[key] = f"{text} new"
                 elif text.endswith("]"):
-                    entries[key] = f'{text[:-1]}, "new"]'
+                    entries[key] = f'{text[:-1]}, "", "new"]'  # after a join event's details
             entries["#new"] = "1"
     seen = run_tables(stored["changelogs"], ["sales", "payments"])
     assert seen == [2, 2, {datetime(1970, 1, 1, tzinfo=UTC): 2}, (Sale("tea", 1), Sale("tea", 1))]

@@ -41,8 +41,8 @@ async def test_a_table_holds_what_a_restart_would_read(world: World) -> None:
     plain = app.Table("plain")
     colors = app.Table("colors", type=Color)
     windowed = app.Table("windowed", default=list[int], windows=tumbling(1e9))
-    mine: list[Any] = [Color.RED]
-    values = [defaultdict[str, int](int), Color.RED, mine]
+    mine: list[Any] = ["red"]
+    values = [defaultdict[str, int](int), Color.RED, [Color.RED], mine]
     read: list[Any] = []
 
     @app.agent(name="stores")
@@ -52,15 +52,15 @@ async def test_a_table_holds_what_a_restart_would_read(world: World) -> None:
                 read.extend([plain["a"], colors["a"], *windowed.windows("a").values()])
             else:
                 plain["a"] = values[number]
-                colors["a"] = "red"
+                colors["a"] = Color.RED
                 windowed["a"] += [1]
             yield
 
     async with app.test_context():
-        for number in (0, 1):
+        for number in (0, 1, 2):
             with pytest.raises(RuntimeError, match=r"'plain'.*would arrive as.*annotate it as"):
                 await stores.ask(number)
-        await stores.ask(2)
+        await stores.ask(3)
         await asyncio.sleep(0.01)
         mine.append(2)
         await stores.ask(None)
