@@ -49,7 +49,8 @@ Plain = TypeVar("Plain")
 
 # Faust names the class of a model in this field of its JSON: `"__faust": {"ns": "shop.Order"}`.
 _FAUST_FIELD: Final = "__faust"
-_CONTAINERS: Final = (list, tuple, dict, set, frozenset, FROZENDICT)
+# `frozendict` is not listed, because stores of format 7 hold it as a registered type.
+_CONTAINERS: Final = (list, tuple, dict, set, frozenset)
 
 
 class Encoded(NamedTuple):

@@ -405,7 +405,7 @@ def _placeholder_if_unloaded(data: object, path: str, reader: ValueReader) -> ob
 
 
 def _object_in(data: Any) -> UnloadedPart | None:
-    """Split *data* if it is a stored object, a member of an enum or a sentinel, but no exception."""
+    """Split *data* if it is a stored object, an enum's member or a sentinel, but no exception."""
     if class_of(data) is not dict or len(data) != 1:
         return None
     [(tag, content)] = data.items()
