@@ -77,6 +77,8 @@ _NUMBERS: Final[dict[str, type[int]]] = {
     "float>bool": bool,
     "int>bool": bool,
 }
+_SEQUENCES: Final[tuple[Any, ...]] = (list, tuple, deque)
+_SETS: Final[tuple[Any, ...]] = (set, frozenset)
 # For two values of one of these classes, `==` says enough.
 _PLAIN: Final = frozenset({str, int, float, bool, NoneType, bytes, date, timedelta})
 
@@ -206,7 +208,7 @@ class Comparison:
         compare_fields = self._for_fields(cls, _item)
 
         def compare(sent: Any, arrived: Any) -> Detail:
-            details = compare_fields(sent.__dict__, arrived.__dict__) or {}
+            details: dict[str, Detail] = compare_fields(sent.__dict__, arrived.__dict__) or {}
             were_set = sent.__pydantic_fields_set__
             are_set = arrived.__pydantic_fields_set__
             if were_set != are_set:
@@ -232,7 +234,7 @@ class Comparison:
         for one in sent:
             index += 1
             other = arrived[index]
-            cls = type(one)
+            cls: Any = type(one)  # pyright: ignore[reportUnknownVariableType]
             if cls is not type(other):
                 compare: Compare = _across_classes
             elif cls in _PLAIN and one == other:
@@ -335,7 +337,7 @@ def _omits_defaults(cls: Any) -> bool:
 
 
 def _with_defaults(compare: Compare, sent: Any, arrived: Any) -> Detail:
-    details = compare(sent, arrived) or {}
+    details: dict[str, Detail] = compare(sent, arrived) or {}
     for field in declared_fields(class_of(sent)) or ():
         if getattr(sent, field.name) is field.default is not getattr(arrived, field.name):
             details[field.name] = _DEFAULT
@@ -489,18 +491,19 @@ def _restored(value: Any, detail: Detail, renames: Renames) -> Any:
     cls = class_of(value)
     if cls in UNWRAP:
         return cls(_restored(UNWRAP[cls](value), detail, renames))
-    if type(detail) is str:
+    kind = class_of(detail)
+    if kind is str:
         return _restored_scalar(value, detail)
-    if type(detail) is list and cls in (list, tuple, deque):
+    if kind is list and cls in _SEQUENCES:
         items = _restored_items(list(value), detail, renames)
         return deque(items, value.maxlen) if cls is deque else cls(items)
-    if type(detail) is not dict:
+    if kind is not dict:
         return value
     if declared_fields(cls) is not None:
         return _restored_fields(value, detail, renames)
     if cls is deque:
         return deque(_restored(value, detail.get("items"), renames), detail.get("maxlen"))
-    if cls in (set, frozenset):
+    if cls in _SETS:
         return cls(_restored(item, detail.get(_text_of(item)), renames) for item in value)
     if issubclass(cls, Mapping):
         return _restored_mapping(value, detail, renames)
@@ -521,7 +524,8 @@ def _restored_items(items: list[Any], runs: Detail, renames: Renames) -> list[An
 
 def _is_only_unset(detail: Detail, renames: Renames) -> bool:
     """Return whether this is the usual detail of a model, which we apply without further calls."""
-    return type(detail) is dict and len(detail) == 1 and _UNSET in detail and not renames.fields
+    kind: object = detail.__class__
+    return kind is dict and len(detail) == 1 and _UNSET in detail and not renames.fields
 
 
 def _restored_scalar(value: Any, detail: str) -> Any:
@@ -548,13 +552,13 @@ def _restored_fields(value: Any, details: dict[str, Detail], renames: Renames) -
     restored: dict[str, object] = {}
     for field in declared_fields(cls) or ():
         if detail := details.get(field.name):
-            part = vars(value)[field.name] if is_model else getattr(value, field.name)
+            part = value.__dict__[field.name] if is_model else getattr(value, field.name)
             is_default = detail == _DEFAULT and _is_equal(part, field.default)
             restored[field.name] = field.default if is_default else _restored(part, detail, renames)
     if is_model:
-        vars(value).update(restored)
+        value.__dict__.update(restored)
         value.__pydantic_fields_set__.difference_update(details.get(_UNSET, ()))
-        value.__pydantic_fields_set__.update(vars(value).keys() & details.get(_SET, ()))
+        value.__pydantic_fields_set__.update(value.__dict__.keys() & details.get(_SET, ()))
         value.__pydantic_extra__ = _restored(value.__pydantic_extra__, details.get(_EXTRA), renames)
     elif issubclass(cls, tuple):
         return value._replace(**restored)
@@ -574,8 +578,8 @@ def _restored_mapping(value: Any, details: dict[str, Detail], renames: Renames) 
         _restored(key, of_keys.get(text), renames): _restored(item, of_values.get(text), renames)
         for text, key, item in by_text
     }
-    if not isinstance(value, dict):
-        return type(value)(entries)
+    if not issubclass(class_of(value), dict):
+        return class_of(value)(entries)
     value.clear()  # in place, which keeps the factory of a `defaultdict`
     value.update(entries)
     return value

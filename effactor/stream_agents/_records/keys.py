@@ -14,6 +14,8 @@ from effactor._internal.quoting import class_of, outlined, quoted
 from effactor.topics._codecs import Codec, Encoded
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from effactor.topics._topic import Key
 
 MARK: Final = "#"
@@ -175,11 +177,12 @@ def _model(cls: Any, plain: Any) -> Any:
 
 
 @cache
-def _decoder(key_type: Any) -> Any:
+def _decoder(key_type: Any) -> Callable[[str], Any]:
     codec = Codec(list[key_type])
     if any(map(caches_hash, codec._classes_in(key_type))):  # msgspec would not create the cache
         return lambda text: codec.decode(Encoded("list", f"[{text}]".encode()))[0]
-    return _json().Decoder(key_type, dec_hook=_model).decode
+    decode: Callable[[str], Any] = _json().Decoder(key_type, dec_hook=_model).decode
+    return decode
 
 
 def _json() -> Any:

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any, Final, final
 from uuid import UUID
 
 from effactor._internal.attributes import members_of, slots_of
+from effactor._internal.quoting import class_of
 from effactor.topics._json import containers, records, scalars
 from effactor.topics._json.unions import Union
 
@@ -127,7 +128,7 @@ def _has_plain_fields(shape: Shape) -> bool:
     members = members_of(shape.cls)
     names = [field.name for field in shape.fields]
     for name in names:
-        member = type(members.get(name))
+        member = class_of(members.get(name))
         is_computed = hasattr(member, "__get__") and member is not MemberDescriptorType
         if is_computed or not name.isidentifier() or iskeyword(name):
             return False
@@ -139,7 +140,7 @@ def _has_plain_fields(shape: Shape) -> bool:
 def _are_json(parts: Iterable[Any]) -> bool:
     """Return whether all *parts* consist of JSON's own types, without any subclass."""
     for part in parts:
-        cls: type = type(part)
+        cls: Any = type(part)  # pyright: ignore[reportUnknownVariableType]
         if cls in _OF_JSON or (cls is float and part - part == 0.0):
             continue
         if cls is dict:
