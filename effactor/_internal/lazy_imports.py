@@ -17,16 +17,13 @@ from typing import Any, Final, final, override
 
 _PLACEHOLDER: Final[Any] = getattr(types, "LazyImportType", None)
 HAS_LAZY_IMPORTS: Final = _PLACEHOLDER is not None
+LAZY_NAMES: Final[set[str]] = getattr(sys, "lazy_modules", set[str]())
+"""The dotted names that `lazy` statements have mentioned. Python keeps this set up to date."""
 
 
 def resolving(variables: Mapping[str, Any]) -> Mapping[str, Any]:
     """Return a view of a module's *variables* in which a lazy import has its value."""
     return _ResolvingView(variables) if HAS_LAZY_IMPORTS else variables
-
-
-def lazy_names() -> set[str]:
-    """Return the dotted names that `lazy` statements have mentioned, and that may be unloaded."""
-    return set(getattr(sys, "lazy_modules", ()))
 
 
 @final
@@ -47,7 +44,7 @@ class _ResolvingView(Mapping[str, Any]):
     def _submodule(self, name: str) -> object:
         """Load the `models` of `lazy import shop.models`, for which `shop` has no placeholder."""
         package = self._variables.get("__name__")
-        if type(package) is str and f"{package}.{name}" in getattr(sys, "lazy_modules", ()):
+        if type(package) is str and f"{package}.{name}" in LAZY_NAMES:
             with suppress(Exception):
                 return getattr(sys.modules[package], name)
         raise KeyError(name)

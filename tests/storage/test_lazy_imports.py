@@ -75,7 +75,7 @@ class Project:
     def unload(self) -> None:
         for name in [name for name in sys.modules if name.startswith("lz_")]:
             del sys.modules[name]
-        lazy_user_imports._loaded_at.clear()
+        lazy_user_imports._loaded_at = None
 
 
 @pytest.fixture

@@ -11,28 +11,24 @@ from __future__ import annotations
 
 import sys
 from types import ModuleType
-from typing import Final
 
-from effactor._internal.lazy_imports import HAS_LAZY_IMPORTS, lazy_names, resolving
+from effactor._internal.lazy_imports import HAS_LAZY_IMPORTS, LAZY_NAMES, resolving
 from effactor._internal.module_names import is_effactor_module
 from effactor_interpreters.fibers.diagnosis.user_code import is_user_file
 
-# The result of `_count_imports` when we had last loaded everything.
-_loaded_at: Final[list[tuple[int, int]]] = []
+# How many modules and lazy names there were when we had last loaded everything. The names count,
+# because a notebook can add a `lazy` statement without loading a module.
+_loaded_at: tuple[int, int] | None = None
 
 
 def load_lazy_imports() -> None:
     """Resolve the lazy imports of the user's modules, also of those that are loaded by that."""
-    while HAS_LAZY_IMPORTS and [count := _count_imports()] != _loaded_at:
+    global _loaded_at  # noqa: PLW0603 - imports belong to the process
+    while HAS_LAZY_IMPORTS and (count := (len(sys.modules), len(LAZY_NAMES))) != _loaded_at:
         for name, module in sys.modules.copy().items():
             if _is_users(name, module):
                 _resolve_all(module)
-        _loaded_at[:] = [count]
-
-
-def _count_imports() -> tuple[int, int]:
-    # A notebook can add a `lazy` statement without loading a module.
-    return len(sys.modules), len(getattr(sys, "lazy_modules", ()))
+        _loaded_at = count
 
 
 def _is_users(name: str, module: object) -> bool:
@@ -48,7 +44,9 @@ def _resolve_all(module: ModuleType) -> None:
         is_package = type(value) is ModuleType and "__path__" in vars(value)
         is_stdlib_or_effactor = variable in sys.stdlib_module_names or is_effactor_module(variable)
         if is_package and not is_stdlib_or_effactor and value.__name__ == variable:
-            for name in sorted(each for each in lazy_names() if each.startswith(f"{variable}.")):
+            for name in sorted(
+                each for each in LAZY_NAMES.copy() if each.startswith(f"{variable}.")
+            ):
                 _load_submodules(value, name.split(".")[1:])
 
 
