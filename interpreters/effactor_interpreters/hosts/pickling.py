@@ -19,14 +19,14 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from effactor._internal.arguments import import_optional
-from effactor._internal.quoting import quoted
+from effactor._internal.quoting import class_of, quoted
 from effactor.actors._ref import ActorRef, Unbound
 from effactor.actors._virtual import Address
 from effactor.topics._errors import unencodable_as
 from effactor.topics._reasons import failing_part
 from effactor_interpreters.hosts.copied_errors import CopiedError, copy_error, rebuild_error
 from effactor_interpreters.hosts.packets import PROTOCOL, PacketWriter, unpack
-from effactor_interpreters.hosts.reductions import of_generic_model, of_instance
+from effactor_interpreters.hosts.reductions import of_generic_model, reducer_of
 from effactor_interpreters.runtime.asking.streamed_reply import END
 
 if TYPE_CHECKING:
@@ -136,12 +136,14 @@ class _Pickler(_CLOUDPICKLE.Pickler):  # type: ignore[misc, name-defined]  # clo
             return _end, ()
         if isinstance(value, BaseException) and value is not self._whole:
             return _error, (copy_error(value, copier),)
-        if reduction := of_generic_model(value):
+        if not isinstance(value, type):
+            reducer = reducer_of(class_of(value))
+            if reducer is not None:
+                return reducer(value)
+        elif reduction := of_generic_model(value):
             self.generic_models.append(value)
             return reduction
-        if reduction := of_instance(value):
-            return reduction
-        if is_unimportable_class(value):
+        elif is_unimportable_class(value):
             # Hosts use negative class numbers, so the numbers chosen by the two processes never
             # collide.
             own_number = -id(value) if copier.connection.is_on_host else id(value)
