@@ -122,7 +122,7 @@ class TimeSlice:
         # that called the handler.
         if task is not self._asker() and issubclass(type(task), Future):
             # Use a weak reference, so that we do not keep a finished task and its result alive.
-            self._asker = ref(task)  # pyright: ignore[reportUnknownArgumentType]
+            self._asker = ref(task)
             now = self.clock()
             # A different task is asking. The time since the previous task's last ask should not use
             # up the budget, so extend the deadline by that much.
