@@ -50,20 +50,16 @@ def in_rounds(program: AnyProgram) -> Program[Any, Any]:
 
     This loop uses constant memory.
     """
-    return FlatMap(Round(program), partial(_after_round, _handlers_around(program)))
+    return FlatMap(Round(program), partial(rounds_after, program))
 
 
-def rounds_after(ended: AnyProgram, again: Again) -> Program[Any, Any]:
-    """Return the rest of the run whose first program, *ended*, has returned *again*."""
-    return _after_round(_handlers_around(ended), again)
-
-
-def _after_round(handlers: list[Table], result: object) -> Program[Any, Any]:
+def rounds_after(ended: AnyProgram, result: object) -> Program[Any, Any]:
+    """Return the rest of the run whose program *ended* has returned *result*."""
     if type(result) is not Again:
         return Pure(result)
     program = result.program
     if not _handlers_around(program):
-        for table in reversed(handlers):
+        for table in reversed(_handlers_around(ended)):
             program = Handling[Any, Any, Any](table)(program)
     return in_rounds(program)
 

@@ -37,10 +37,10 @@ def name_of(program: object) -> str:
     of its innermost operation.
     """
     for _ in range(_MAX_DEPTH):
-        if isinstance(program, Named):
+        if type(program) is Named:
             # The name becomes one segment of an actor path, so it must not contain a slash.
             return printable(program.name).replace("\n", " ").replace("/", "|")
-        if isinstance(program, Block):
+        if type(program) is Block:
             return program.function.__qualname__.rpartition(".")[2]
         source = getattr(program, "source", None)
         if source is None:
@@ -105,6 +105,8 @@ def name_of_function(function: object) -> str:
     name = getattr(function, "__qualname__", None)
     if not isinstance(name, str):
         return outlined(function, _REPR_WIDTH)
+    if "<" not in name:
+        return name
     if name.endswith("<lambda>"):
         return "lambda"
     return name.rpartition("<locals>.")[2]

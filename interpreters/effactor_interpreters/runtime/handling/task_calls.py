@@ -82,23 +82,24 @@ class TaskCall:
             self._log_timer.cancel()
         if fiber.pending is not self:
             return  # the program was abandoned and no longer waits for this task
-        if task.cancelled() or task.exception() is not None:
-            keep_key(fiber)
         if task.cancelled():
+            keep_key(fiber)
             if self.is_ending:
                 fiber.resume_as(Interrupted())
             else:  # the task was cancelled from outside the program
                 fiber.resume_died(CancelledError())
             return
         error = task.exception()
-        if error is None and self._call is not None and self._call.unrun_step:
+        if error is not None:
+            keep_key(fiber)
+        elif self._call is not None and self._call.unrun_step:
             error = error_of_unrun_step(self._call, task.result())
-        if isinstance(error, OperationFailed):
-            fiber.resume_failed(error.error)
-        elif error is not None:
-            fiber.resume_died(error)
-        else:
+        if error is None:
             fiber.resume(task.result())
+        elif isinstance(error, OperationFailed):
+            fiber.resume_failed(error.error)
+        else:
+            fiber.resume_died(error)
 
     def _log_long_wait(self) -> None:
         if self._fiber.pending is self:
@@ -126,7 +127,8 @@ def await_in_task(
     set.
     """
     scope = get_current_scope()
-    is_native = type(awaitable) is CoroutineType  # quicker than `isfuture` and `iscoroutine`
+    kind = type(awaitable)
+    is_native = kind is CoroutineType  # quicker than `isfuture` and `iscoroutine`
     if not is_native and isfuture(awaitable):  # a future needs no task
         task: asyncio.Future[Any] = awaitable
     else:
@@ -135,11 +137,15 @@ def await_in_task(
         # was never awaited.
         work: Any = awaitable if is_native or iscoroutine(awaitable) else as_coroutine(awaitable)
         system = fiber.owner.system
-        task = call_within(system, system.loop.create_task, work)
+        created = call_within(system, system.loop.create_task, work)
         if type(operation) is Call:
-            # Not `create_task(name=...)`, which a user's task factory need not accept.
+            # A coroutine has the name of its function, which is cheaper to read there.
+            has_name = is_native and not operation.in_thread
+            function = work.__qualname__ if has_name else name_of_function(operation.function)
             run = scope.key if scope is not None and scope.is_stored else fiber.owner.full_path
-            task.set_name(f"{name_of_function(operation.function)} in {run}")
+            # Not `create_task(name=...)`, which a user's task factory need not accept.
+            created.set_name(f"{function} in {run}")
+        task = created
     if scope is not None and scope.execution is not None:
         scope.execution.on_call_started(task)
     waiting = TaskCall(fiber, operation, task, call)
