@@ -8,6 +8,7 @@ import logging
 import threading
 import traceback
 from contextvars import ContextVar
+from dataclasses import dataclass
 from typing import Any
 
 import pytest
@@ -72,8 +73,10 @@ async def test_a_program_that_is_no_call_is_compared_by_equality(system: ActorSy
 
 async def test_a_call_with_other_handlers_is_refused(system: ActorSystem) -> None:
     await system.runs.start(handle(Now)(str)(ride("ada", 0)), id="r")
-    with pytest.raises(ValueError, match="the id 'r' belongs to ride"):
+    with pytest.raises(ValueError, match="the id 'r' belongs to ride with other effect handlers"):
         await system.runs.start(handle(Now)(repr)(ride("ada", 0)), id="r")
+    with pytest.raises(ValueError, match="the id 'r' belongs to ride with other arguments"):
+        await system.runs.start(handle(Now)(repr)(ride("bob", 0)), id="r")
 
 
 async def test_a_generated_id_of_free_start_works_like_a_chosen_one(system: ActorSystem) -> None:
@@ -327,6 +330,36 @@ async def test_a_shutdown_lets_a_working_run_finish_and_interrupts_a_waiting_one
         await system.runs.start(pure(1), id="late")
 
 
+async def test_a_shutdown_that_waits_for_a_run_refuses_new_ones(system: ActorSystem) -> None:
+    await system.runs.start(free_call(asyncio.sleep, 2), id="working")
+    shutdown = asyncio.create_task(system.shutdown())
+    await settle()
+    with pytest.raises(ActorStopped):
+        await system.runs.start(pure(1), id="late")
+    await shutdown
+    assert await system.runs.result("working") is None
+
+
+async def test_the_cleanup_of_a_cancelled_run_learns_that_its_child_was_cancelled(
+    system: ActorSystem,
+) -> None:
+    seen: list[str] = []
+
+    @program
+    def clean_up() -> Do[None, Any]:
+        try:
+            yield from free_run_child(doing(free_sleep(60)), id="refund")
+        except RunCancelled:
+            seen.append("cancelled")
+
+    await system.runs.start(free_sleep(60).ensure(clean_up()), id="order")
+    for run in "order", "refund":
+        await settle()
+        await system.runs.cancel(run)
+    await settle()
+    assert seen == ["cancelled"]
+
+
 async def test_a_child_that_the_shutdown_abandons_has_an_outcome(system: ActorSystem) -> None:
     await system.runs.start(free_run_child(paid_ride(), id="child"), id="parent")
     await settle()
@@ -417,3 +450,15 @@ def test_the_simulator_tries_both_orders_of_a_signal_and_a_cancellation() -> Non
 
     assert explore(scenario, 50, seed=0).ok
     assert outcomes == {"park", "cancelled"}
+
+
+@dataclass(frozen=True)
+class DeclinedError(Exception):
+    code: int
+
+
+async def test_each_reader_gets_an_error_that_is_frozen(system: ActorSystem) -> None:
+    with pytest.raises(DeclinedError):
+        await system.runs.run(fail(DeclinedError(402)), id="r")
+    with pytest.raises(DeclinedError):
+        await system.runs.result("r")

@@ -20,7 +20,9 @@ from effactor import (
     Timeout,
     actormethod,
     free_call,
+    free_run_child,
     free_sleep,
+    free_thread,
     gather,
     program,
     pure,
@@ -104,6 +106,17 @@ async def test_the_dump_shows_that_chain_under_the_id_of_a_durable_run():
 
 
 @program
+def tour():
+    yield from free_run_child(ride(), id="leg")
+
+
+async def test_the_dump_shows_the_id_of_a_child_run_too(system):
+    await system.runs.start(tour(), id="r1")
+    await asyncio.sleep(1)
+    assert f"the run 'r1' waits in its child 'leg' for the end of a sleep {CHAIN}" in dumped(system)
+
+
+@program
 def descend(depth):
     yield from descend(depth - 1) if depth else free_sleep(30)
 
@@ -126,6 +139,18 @@ def ask_for_name():
 async def test_the_task_of_a_call_is_named_after_its_function_and_its_run(system):
     assert await system.runs.run(ask_for_name(), id="r1") == "name_of_task in /sim/run r1"
     assert await system.run_free(ask_for_name()) == "name_of_task in /sim/ask_for_name#1"
+
+
+async def test_the_task_of_a_call_in_a_thread_is_named_after_its_function(system):
+    loop = asyncio.get_running_loop()
+
+    async def names_of_tasks():
+        return [task.get_name() for task in asyncio.all_tasks()]
+
+    def look():
+        return asyncio.run_coroutine_threadsafe(names_of_tasks(), loop).result()
+
+    assert "look in /sim/run r1" in await system.runs.run(free_thread(look), id="r1")
 
 
 @simulated

@@ -134,7 +134,7 @@ class _Run:
         except BaseException as error:
             # Each reader raises the same exception, whose traceback would grow with each of them.
             self._traceback = self._traceback or error.__traceback__
-            error.__traceback__ = self._traceback
+            BaseException.with_traceback(error, self._traceback)  # *error* may be frozen
             raise
 
 
@@ -256,9 +256,14 @@ class RunsInMemory:
         run = self._table.by_id.get(run_id)
         if run is None:
             return self._table.begin(run_id, content, in_rounds(program))
-        if not run.content.matches(content):
+        if run.content.matches(content):
+            return run
+        if run.content.compared != content.compared:
             raise other_start_error(where, run_id, run.content.name, content.name)
-        return run
+        raise ValueError(
+            f"{where}: the id {quoted(run_id)} belongs to {content.name} with other effect "
+            "handlers; call handle(...) once and keep its result, or use another id"
+        )
 
     async def signal(
         self,
