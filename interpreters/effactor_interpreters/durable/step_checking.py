@@ -25,6 +25,7 @@ from effactor.topics._errors import Undecodable
 from effactor_interpreters.durable.machine.requests import has_returned
 from effactor_interpreters.durable.performing.checkpoints import OTHER_DIGEST, stop_at_other_digest
 from effactor_interpreters.durable.performing.performer import LOG
+from effactor_interpreters.durable.records.formats import FIRST_FORMAT
 from effactor_interpreters.durable.records.steps import origin_of
 from effactor_interpreters.durable.transactions.records import RecordKey
 from effactor_interpreters.durable.transactions.step import TransactionStep
@@ -42,6 +43,12 @@ if TYPE_CHECKING:
     from effactor_interpreters.storage.values import Values
 
 _SECONDS_FOR_RECORD: Final = 10.0  # a pipeline may have no route to the user's own database
+# Only the step's own code knows that, and `check` performs no step. See `first_calls`.
+_MAY_WRITE_TEXTS: Final = (
+    "check: not checked: the run %s has format 6, and will be stuck if its open step `%s` passes "
+    "the text of one of effactor's errors to a checkpoint; to be sure, let the earlier release "
+    "finish that step"
+)
 
 
 class RepeatedStep(NamedTuple):
@@ -122,6 +129,8 @@ class StepChecker:
             resumed = partial(checkpoints.read_body, name, checkpoints.RESUMED_STOPS, stop)
             if await read(resumed) is None:
                 return OTHER_DIGEST
+        if stored and step.format == FIRST_FORMAT:
+            LOG.warning(_MAY_WRITE_TEXTS, quoted(run), step.outline)
         paths = {listed.path for _, listed in stored}
         for work, listed in stored:
             if listed.within in paths or work != step.record_name(work.partition("+")[0]):

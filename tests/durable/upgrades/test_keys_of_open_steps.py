@@ -292,3 +292,18 @@ async def test_an_added_field_with_a_default_keeps_the_keys() -> None:
     await finish(engine, with_order)
     assert len(BANK.refunds) == 2
     assert len(keys()) == 1
+
+
+# ---------------------------------------------------------------- what `check` cannot know
+
+
+@pytest.mark.parametrize("is_of_format_6", [True, False])
+@simulated
+async def test_check_logs_an_open_step_of_format_6_that_has_checkpoints(
+    is_of_format_6: bool, caplog: pytest.LogCaptureFixture
+) -> None:
+    engine = Engine("shop.db", {}, id="r")
+    with starting_in_format_6() if is_of_format_6 else nullcontext():
+        await interrupt(engine, with_error, "after the checkpoint")
+    assert not await check(engine, with_error)
+    assert ("not checked: the run 'r'" in caplog.text) == is_of_format_6
