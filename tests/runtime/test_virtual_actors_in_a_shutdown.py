@@ -259,6 +259,14 @@ async def test_a_stashed_message_does_not_start_its_actor_again(system: ActorSys
     assert [each.message for each in system.dead_letters] == [Job("stash")]
 
 
+async def test_a_stashed_message_of_a_hook_starts_its_actor_once(system: ActorSystem) -> None:
+    last_words["a"] = passes("goodbye", "tell", "b", Job("stash"))
+    await node("a").tell(Job("work"))
+    await system.shutdown()
+    assert log.count("b starts") == 1
+    assert [each.message for each in system.dead_letters] == [Job("stash")]
+
+
 async def test_a_heartbeat_does_not_keep_starting_an_actor(system: ActorSystem) -> None:
     class Poller(Actor[Job]):
         def on_started(self) -> None:
