@@ -143,7 +143,7 @@ class _Pickler(_CLOUDPICKLE.Pickler):  # type: ignore[misc, name-defined]  # clo
         elif reduction := of_generic_model(value):
             self.generic_models.append(value)
             return reduction
-        elif is_unimportable_class(value):
+        if is_unimportable_class(value):
             # Hosts use negative class numbers, so the numbers chosen by the two processes never
             # collide.
             own_number = -id(value) if copier.connection.is_on_host else id(value)
