@@ -24,6 +24,7 @@ class RunningCall:
         key: The result of `step_key` if there is no `KeyScope`. Empty until it is first needed.
         attempt: The result of `step_attempt` if there is no `KeyScope`.
         is_cancelled: Whether a timeout or an interrupt is waiting for the call to end.
+        has_ended: Whether the call is over, so that only tasks that it has left behind see it.
         has_thread_ended: Whether the call's function has run in a thread, and has ended there.
         subtasks: Keeps the keys of the call's agent tasks the same in each attempt. Set only if a
             `retry` inside a `KeyScope` may repeat the call.
@@ -34,6 +35,7 @@ class RunningCall:
     key: StepKey = ""
     attempt: int = 1
     is_cancelled: bool = False
+    has_ended: bool = False
     has_thread_ended: bool = False
     subtasks: RetriedSubtasks | None = None
     unrun_step: str = ""

@@ -22,15 +22,16 @@ def step_key() -> str:
     a rejected result. In a handler, the key is the message's id, which is either the sending step's
     key or the value of `SendOptions(id=...)`. Each `checkpoint` has a key of its own, and so has
     each `Task` that a durable step sends to an agent. Tasks of asyncio and `asyncio.to_thread`
-    inherit the key; actors and `run_in_executor` do not.
+    inherit the key until their step ends; actors and `run_in_executor` do not.
 
     Returns:
         The key. Outside of a durable run it is random; in a simulation it comes from the seed. In
         the handler of a message without an id, each call returns a new key, so keep the result.
 
     Raises:
-        RuntimeError: Outside of a step or a handler, and in the body of a durable workflow. Also
-            in an agent that works for a durable step, if a repetition could get another key.
+        RuntimeError: Outside of a step or a handler, in a task that has outlived its step, and in
+            the body of a durable workflow. Also in an agent that works for a durable step, if a
+            repetition could get another key.
     """
     scope = current_scope.get()
     if scope is PROGRAM_BODY:
@@ -41,9 +42,14 @@ def step_key() -> str:
     unstored = unstored_work.get()
     if unstored is not None and unstored.refusal and (scope is None or not scope.is_stored):
         raise RuntimeError(f"step_key: {unstored.refusal}")
+    call = current_call.get()
+    if call is not None and call.has_ended:
+        raise RuntimeError(
+            "step_key: this task or thread has outlived the step that started it, and may now work "
+            "for another step; call step_key() in the step itself, and pass the key to the task"
+        )
     if scope is not None:
         return scope.key
-    call = current_call.get()
     if call is None:
         raise RuntimeError(
             "step_key: this code is not in a step or a handler, so it has no key; inside of a "

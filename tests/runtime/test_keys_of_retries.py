@@ -89,17 +89,15 @@ async def test_a_late_reader_sees_its_own_key_after_a_reply_was_rejected(
     assert keys_in(contexts) == keys
 
 
-async def test_all_attempts_of_a_call_have_one_key_even_if_it_is_read_late(
-    system: ActorSystem,
-) -> None:
-    contexts: list[Context] = []
+async def test_all_attempts_of_a_call_have_one_key(system: ActorSystem) -> None:
+    keys: list[str] = []
 
     def refuse() -> None:
-        contexts.append(copy_context())
+        keys.append(step_key())
         raise ConnectionError
 
     await system.run_free(free_call(refuse).refine(ConnectionError).retry(2).attempt())
-    first, second, third = keys_in(contexts)
+    first, second, third = keys
     assert isinstance(first, str)
     assert first == second == third
 
@@ -183,20 +181,18 @@ async def test_a_checkpoint_keeps_its_key_if_middleware_repeats_a_failed_handler
     assert first == second
 
 
-@pytest.mark.parametrize("kind", ["ask", "call"])
-def test_a_key_is_drawn_only_when_it_is_first_read(kind: str) -> None:
+def test_a_key_is_drawn_only_when_it_is_first_read() -> None:
     async def body(system: ActorSystem) -> None:
         contexts: list[Context] = []
         ref = await spawn_worker(system, contexts)
-        steps: dict[str, Any] = {
-            "ask": free_ask(ref, "work"),
-            "call": free_call(lambda: contexts.append(copy_context())),
-        }
         with mock.patch.object(live_world, "uuid4", wraps=uuid4) as draw:
-            await system.run_free(steps[kind].retry(1))
+            await system.run_free(free_ask(ref, "work").retry(1))
+            await system.run_free(free_call(int).retry(1))
             assert draw.call_count == 0
             keys_in(contexts * 2)
             assert draw.call_count == 1
+            await system.run_free(free_call(lambda: (step_key(), step_key())).retry(1))
+            assert draw.call_count == 2
 
     Live().run(body)
 
@@ -242,3 +238,25 @@ def test_a_handler_on_a_host_has_the_key_of_the_ask() -> None:
         assert key == message_id
 
     assert simulate(scenario).error is None
+
+
+@pytest.mark.parametrize("waits", [False, True])
+async def test_a_task_loses_the_key_when_its_step_ends(system: ActorSystem, waits: bool) -> None:
+    """A client may start its worker on first use, and that worker then serves later steps."""
+    has_request = asyncio.Event()
+    workers: list[asyncio.Task[str]] = []
+
+    async def serve() -> str:
+        await has_request.wait()
+        return step_key()
+
+    def start_worker() -> object:
+        workers.append(asyncio.create_task(serve()))
+        return asyncio.sleep(0) if waits else None
+
+    async def use_worker() -> str:
+        has_request.set()
+        return await workers[0]
+
+    with pytest.raises(RuntimeError, match="has outlived the step"):
+        await system.run_free(free_call(start_worker).then(free_call(use_worker)))

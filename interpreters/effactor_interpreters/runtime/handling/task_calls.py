@@ -78,6 +78,8 @@ class TaskCall:
     def ended(self, task: asyncio.Future[Any]) -> None:
         """Resume the fiber with the outcome of the task."""
         fiber = self._fiber
+        if self._call is not None:
+            self._call.has_ended = True
         if self._log_timer is not None:
             self._log_timer.cancel()
         if fiber.pending is not self:
