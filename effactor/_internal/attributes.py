@@ -8,6 +8,7 @@ state.
 from __future__ import annotations
 
 from functools import cached_property, lru_cache
+from keyword import iskeyword
 from types import BuiltinFunctionType, FunctionType, MemberDescriptorType
 from typing import TYPE_CHECKING, Any, Final, override
 
@@ -101,6 +102,13 @@ def undeclared_attributes(
         if content is not NO_DEFAULT and not is_unset:
             attributes[name] = content
     return attributes
+
+
+def attribute_in_source(owner: str, name: str) -> str:
+    """Return the expression with which generated code reads an attribute of any *name*."""
+    # Python's parser normalizes the names that are not ASCII.
+    is_plain = name.isascii() and name.isidentifier() and not iskeyword(name)
+    return f"{owner}.{name}" if is_plain else f"getattr({owner}, {name!r})"
 
 
 def has_own_method(cls: Any, name: str) -> bool:

@@ -40,12 +40,12 @@ from enum import Enum
 from functools import cache, partial
 from importlib import import_module
 from itertools import chain, islice, repeat
-from keyword import iskeyword
 from types import NoneType
 from typing import TYPE_CHECKING, Any, Final, TypeAlias, final
 
 from effactor._internal.attributes import (
     NOT_STATE,
+    attribute_in_source,
     attributes_in_state,
     has_own_method,
     slots_of,
@@ -71,6 +71,10 @@ _SET: Final = "$set"
 _EXTRA: Final = "$extra"
 _DEFAULT: Final = "default"
 _FOLD: Final = "fold"
+_SET_AGAIN: Final = (
+    "if __post_init__ sets it, use a default_factory or a classmethod, "
+    "because the receiver calls __post_init__ again"
+)
 _NUMBERS: Final[dict[str, type[int]]] = {
     "float>int": int,
     "Decimal>int": int,
@@ -147,7 +151,7 @@ class Comparison:
         if hasattr(cls, _FIELDS_SET):
             return self._for_model(cls)
         if declared_fields(cls) is not None:
-            compare = self._for_fields(cls, _attribute, self._check_of_attributes(cls))
+            compare = self._for_fields(cls, attribute_in_source, self._check_of_attributes(cls))
             return partial(_with_defaults, compare) if _omits_defaults(cls) else compare
         if issubclass(cls, list | tuple):
             return self._sequences
@@ -188,14 +192,14 @@ class Comparison:
             _COMPARE_FIELD.format(
                 name=name, sent=access("sent", name), arrived=access("arrived", name)
             )
-            for name in defaults
+            for name in map(str.__str__, defaults)  # a `StrEnum` can name a model's field
         )
         names: dict[str, Any] = {
             "PLAIN": _PLAIN,
             "Changed": Changed,
             "functions": self._functions,
             "across_classes": _across_classes,
-            "in_field": partial(_in_field, defaults),
+            "in_field": partial(_in_field, defaults, has_hook=hasattr(cls, "__post_init__")),
             "check_attributes": _check_attributes,
         }
         source = _COMPARE.format(fields=fields, last=last)
@@ -308,17 +312,18 @@ class _FunctionsByClass(dict[type[Any], Compare]):
         return self[cls]
 
 
-def _attribute(owner: str, name: str) -> str:
-    is_name = name.isidentifier() and not iskeyword(name)
-    return f"{owner}.{name}" if is_name else f"getattr({owner}, {name!r})"
-
-
 def _item(owner: str, name: str) -> str:
     return f"{owner}[{name!r}]"
 
 
 def _in_field(
-    defaults: Mapping[str, object], change: Changed, name: str, sent: object, arrived: object
+    defaults: Mapping[str, object],
+    change: Changed,
+    name: str,
+    sent: object,
+    arrived: object,
+    *,
+    has_hook: bool,
 ) -> Detail:
     """Raise the *change* of the field *name*, unless the receiver can take the field's default.
 
@@ -326,6 +331,8 @@ def _in_field(
     """
     if sent is defaults[name] and _is_equal(sent, arrived):
         return _DEFAULT
+    if has_hook and not change.way_out and not change.path and type(sent) is type(arrived):
+        change.way_out = _SET_AGAIN
     change.path.insert(0, name)
     raise change
 
@@ -388,7 +395,11 @@ def _check_attributes(sent: object, arrived: object) -> None:
     """Raise `Changed` for an attribute that is no field, unless the receiver makes it again."""
     cls = class_of(sent)
     names = {field.name for field in declared_fields(cls) or ()}
-    attributes = undeclared_attributes(sent, names, slots_of(cls))
+    attributes = {
+        name: content
+        for name, content in undeclared_attributes(sent, names, slots_of(cls)).items()
+        if not _is_cached_property(getattr(cls, name, None))
+    }
     if attributes and has_own_method(cls, "__getstate__"):
         with suppress(Exception):  # that is how a class forbids pickle, which we do not use
             state = attributes_in_state(sent.__getstate__(), is_model=False) or {}
@@ -400,6 +411,12 @@ def _check_attributes(sent: object, arrived: object) -> None:
             }
     if attributes:
         _check_kept(attributes, undeclared_attributes(arrived, names, slots_of(cls)))
+
+
+def _is_cached_property(member: object) -> bool:
+    """Recognize the `cached_property` of another library, such as Django."""
+    kind = class_of(member)
+    return hasattr(kind, "__get__") and not hasattr(kind, "__set__") and hasattr(member, "func")
 
 
 def _private_state(model: Any) -> Mapping[str, object]:

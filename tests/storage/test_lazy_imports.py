@@ -5,6 +5,7 @@ Python 3.14 has no such statement. There the modules import plainly, with the sa
 
 from __future__ import annotations
 
+import asyncio
 import sys
 from dataclasses import dataclass
 from importlib import import_module, invalidate_caches
@@ -16,12 +17,15 @@ from lives import process, simulated, waits
 
 from effactor import ActorSystem, Durable
 from effactor._internal.lazy_imports import HAS_LAZY_IMPORTS
+from effactor.brokers import MemoryBroker
 from effactor.errors import Undecodable
+from effactor.stream_agents import App
 from effactor_interpreters.durable.records.programs import programs_in
 from effactor_interpreters.durable.step_catalog import StepCatalog
 from effactor_interpreters.runtime.persistence.service_check import _persistent_classes
 from effactor_interpreters.storage import lazy_user_imports
 from effactor_interpreters.storage.values import Values
+from effactor_interpreters.storage.values.checked_renames import checked_renames
 from effactor_interpreters.storage.values.layouts import constant_defaults
 
 if TYPE_CHECKING:
@@ -153,6 +157,12 @@ async def test_a_waiting_run_continues_after_a_restart(project: Project, is_decl
     async with process(project.start().sell) as durable:
         await durable.signal("r", "go")
         assert await durable.result("r") == (0 if is_declined else 5)
+
+
+def test_renames_may_name_a_field_of_an_imported_class(project: Project) -> None:
+    project.start(lz_shop="lazy from lz_models import Receipt", lz_models=MODELS)
+    renames = checked_renames("ActorSystem", {"lz_models.Receipt.amount": "cents"})
+    assert renames.changes_of(sys.modules["lz_models"].Receipt) is not None
 
 
 def test_a_default_from_an_enum_is_constant(project: Project) -> None:
@@ -291,3 +301,30 @@ async def test_an_actor_handles_an_imported_message(project: Project, future: st
     async with ActorSystem() as system:
         till = await system.spawn(shop.Till)
         assert await till.ask(shop.Receipt(5)) == 5
+
+
+@simulated
+async def test_an_agent_gets_a_record_of_an_imported_class(project: Project) -> None:
+    project.start(
+        lz_shop="lazy from lz_records import Sale",
+        lz_records="""
+            from effactor.stream_agents import Record
+
+            class Sale(Record):
+                cents: int
+        """,
+    )
+    broker = MemoryBroker(encode=True)
+    app = App("reader", broker=broker)
+    producer = App("producer", broker=broker)
+    records = producer.topic("sales", value_type=bytes, partitions=1)
+    sales = asyncio.Queue[object]()
+
+    @app.agent(app.topic("sales", partitions=1))
+    async def read(stream: Any) -> None:
+        async for sale in stream:
+            sales.put_nowait(sale)
+
+    async with app, producer:
+        await records.send(value=b'{"cents":5,"__faust":{"ns":"lz_records.Sale"}}')
+        assert repr(await sales.get()) == "Sale(cents=5)"

@@ -20,6 +20,7 @@ import attrs
 import msgspec
 import pydantic
 import pytest
+from django.utils import functional
 from returns.result import Result, Success
 
 from effactor import ActorSystem
@@ -380,6 +381,18 @@ def test_an_attribute_that_would_be_lost_is_refused(name: str) -> None:
     assert f"its attribute {name!r} is not sent, so make that a field" in refusal(order)
 
 
+def test_the_cached_property_of_django_is_a_cache_too() -> None:
+    @dataclass
+    class Basket:
+        @functional.cached_property
+        def total(self) -> int:
+            return 5
+
+    basket = Basket()
+    assert basket.total == 5
+    assert vars(arrived(basket)) == {}
+
+
 def test_a_private_attribute_of_a_model_is_refused_only_if_it_would_be_lost() -> None:
     class Session(pydantic.BaseModel):
         _state: str = ""
@@ -408,6 +421,32 @@ def test_a_value_of_exactly_its_declared_classes_is_not_compared(
     monkeypatch.delattr(Comparison, "details_of")
     assert arrived(lines, list[Line]) == lines
     assert arrived(Tick(1.5)) == Tick(1.5)
+    for slots in (True, False):
+        shelf = attrs.make_class("Shelf", ["label"], slots=slots)("north")
+        assert arrived(shelf) == shelf
+
+
+def test_the_validators_hooks_and_private_fields_of_attrs_are_not_skipped() -> None:
+    @attrs.define
+    class Doubled:
+        cents: int
+
+        def __attrs_post_init__(self) -> None:
+            self.cents *= 2
+
+    @attrs.define(on_setattr=attrs.setters.NO_OP)
+    class Positive:
+        cents: int = attrs.field(validator=attrs.validators.gt(0))
+
+    @attrs.define
+    class Private:
+        _cents: int = 0
+
+    invalid = Positive(1)
+    invalid.cents = 0
+    assert refusal(invalid)
+    assert refusal(Doubled(1))
+    assert arrived(Private(1)) == Private(1)
 
 
 @pytest.mark.parametrize(
@@ -439,6 +478,32 @@ def test_a_class_that_changes_itself_when_it_is_decoded_is_refused() -> None:
             self.cents *= 2
 
     assert "cents is 2, and would arrive as 4" in refusal(Doubled(1))
+
+
+def test_a_field_that_the_receiver_would_set_again_is_refused_with_a_way_out() -> None:
+    numbers = count()
+
+    @dataclass
+    class Numbered:
+        number: int = field(init=False, compare=False)
+
+        def __post_init__(self) -> None:
+            self.number = next(numbers)
+
+    assert "if __post_init__ sets it, use a default_factory" in refusal(Numbered())
+
+
+# Python's parser reads the micro sign as a Greek letter.
+@pytest.mark.parametrize("name", ["\N{MICRO SIGN}s", "class", Side.LEFT, "a'\n{0}"])
+@pytest.mark.parametrize("price", [1, 1.5])
+def test_the_name_of_a_field_stays_text_in_generated_code(name: str, price: float) -> None:
+    annotations: dict[str, Any] = {name: float}
+    classes: list[Any] = [pydantic.create_model("Quote", **annotations)]
+    if name.isidentifier():
+        classes.append(msgspec.defstruct("Quote", [(str(name), float)]))
+    for cls in classes:
+        quote = cls(**{str(name): price})
+        assert repr(arrived(quote)) == repr(quote)
 
 
 def test_a_constraint_on_a_key_is_checked_by_the_sender() -> None:

@@ -9,18 +9,17 @@ from __future__ import annotations
 
 from datetime import UTC, date, datetime
 from decimal import Decimal
-from keyword import iskeyword
 from types import MemberDescriptorType, NoneType
 from typing import TYPE_CHECKING, Any, Final, final
 from uuid import UUID
 
-from effactor._internal.attributes import members_of, slots_of
+from effactor._internal.attributes import attribute_in_source, members_of, slots_of
 from effactor._internal.quoting import class_of
 from effactor.topics._json import containers, records, scalars
 from effactor.topics._json.unions import Union
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
+    from collections.abc import Callable
 
     from effactor.topics._json.shape import Shape
 
@@ -30,7 +29,8 @@ _SCALARS: Final[dict[type[Any], str]] = {
     float: " and part - part == 0.0",  # it is finite
     datetime: " and not part.fold and (part.tzinfo is None or part.tzinfo is UTC)",
 }
-_OF_JSON: Final = frozenset({NoneType, bool, int, str})
+_HOOKS: Final = frozenset({"__post_init__", "__attrs_pre_init__", "__attrs_post_init__"})
+_OF_JSON: Final = frozenset({NoneType, bool, int})
 
 
 def exact_test(shape: Shape) -> Callable[[Any], bool]:
@@ -48,7 +48,7 @@ class _Source:
 
     def __init__(self) -> None:
         self.lines: list[str] = []
-        self.names: dict[str, Any] = {"UTC": UTC, "are_json": _are_json}
+        self.names: dict[str, Any] = {"UTC": UTC, "is_json": _is_json}
         self._functions: dict[Shape, str] = {}
 
     def function_for(self, shape: Shape) -> str:
@@ -65,7 +65,8 @@ class _Source:
             count = len(shape.fields) - len(slots_of(shape.cls))
             lines.append(f"if len(whole.__dict__) != {count}: return False")
         for field in shape.fields:
-            lines += [f"part = whole.{field.name}", *self._statements(field.shape)]
+            lines.append(f"part = {attribute_in_source('whole', str.__str__(field.name))}")
+            lines += self._statements(field.shape)
         return lines
 
     def _statements(self, shape: Shape) -> list[str]:
@@ -89,7 +90,7 @@ class _Source:
             members = self._name_of(dict(shape.cls.__members__))
             return f"type(part) is {cls} and {members}.get(part._name_) is part"
         if isinstance(shape, scalars.Undeclared):
-            return "are_json((part,))"
+            return "is_json(part)"
         if isinstance(shape, Union):
             return " or ".join(map(self._expression, shape.parts()))
         if _is_container(shape) or _has_plain_fields(shape):
@@ -117,11 +118,13 @@ def _is_container(shape: Shape) -> bool:
 
 
 def _has_plain_fields(shape: Shape) -> bool:
-    """Return whether *shape* is a dataclass or a struct of which msgspec only sets the fields."""
+    """Return whether *shape* is a class with fields, of which msgspec only sets the fields."""
     if type(shape) is not records.Dataclass and type(shape) is not records.Struct:
         return False
-    if hasattr(shape.cls, "__attrs_attrs__"):
-        return False
+    for attribute in getattr(shape.cls, "__attrs_attrs__", ()):
+        # msgspec calls the validators of attrs, and does not write its private fields.
+        if attribute.validator is not None or attribute.name.startswith("_"):
+            return False
     config = getattr(shape.cls, "__struct_config__", None)
     if config and config.repr_omit_defaults:  # its repr tells a default from an equal value
         return False
@@ -129,26 +132,30 @@ def _has_plain_fields(shape: Shape) -> bool:
     names = [field.name for field in shape.fields]
     for name in names:
         member = class_of(members.get(name))
-        is_computed = hasattr(member, "__get__") and member is not MemberDescriptorType
-        if is_computed or not name.isidentifier() or iskeyword(name):
+        if hasattr(member, "__get__") and member is not MemberDescriptorType:  # it is computed
             return False
     has_only_fields = slots_of(shape.cls).keys() <= set(names)
-    runs_code = "__post_init__" in members or type(members["__new__"]) is staticmethod
+    runs_code = not _HOOKS.isdisjoint(members) or type(members["__new__"]) is staticmethod
     return has_only_fields and not runs_code
 
 
-def _are_json(parts: Iterable[Any]) -> bool:
-    """Return whether all *parts* consist of JSON's own types, without any subclass."""
+def _is_json(value: object) -> bool:
+    """Return whether *value* consists of JSON's own types, without any subclass.
+
+    The loop ends, because msgspec has written the value.
+    """
+    parts: list[Any] = [value]
     for part in parts:
         cls: Any = type(part)  # pyright: ignore[reportUnknownVariableType]
-        if cls in _OF_JSON or (cls is float and part - part == 0.0):
+        if cls is str or cls in _OF_JSON:
             continue
         if cls is dict:
             for key in part:
                 if type(key) is not str:
                     return False
-            if not _are_json(part.values()):
-                return False
-        elif cls is not list or not _are_json(part):
+            parts += part.values()
+        elif cls is list:
+            parts += part
+        elif cls is not float or part - part != 0.0:
             return False
     return True

@@ -10,6 +10,7 @@ from effactor._internal.arguments import check_type
 from effactor._internal.declared import declared_fields
 from effactor._internal.quoting import class_of, quoted
 from effactor.topics._renames import FieldEntry, RefusedChange, Renames
+from effactor_interpreters.storage.lazy_user_imports import load_lazy_imports
 from effactor_interpreters.storage.values.class_names import class_at
 from effactor_interpreters.storage.values.forms import FORMS
 
@@ -63,6 +64,7 @@ def _refuse_type_as_conversion(where: str, key: str, new: type[Any]) -> None:
 
 
 def _owner_of(where: str, key: str) -> type[Any]:
+    load_lazy_imports()
     name = key.rpartition(".")[0]
     owner = class_at(name)
     if owner is None:
