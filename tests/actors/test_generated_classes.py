@@ -79,6 +79,7 @@ async def compare(
     return compared
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("part", range(4))
 async def test_a_message_gives_what_the_direct_call_gives(
     part: int, monkeypatch: pytest.MonkeyPatch

@@ -213,6 +213,7 @@ def test_damaged_rows_and_control_characters_are_shown_harmlessly(shell: Shell, 
     assert "its row is damaged" in said.out
 
 
+@pytest.mark.thorough
 def test_wrong_input_gets_one_short_line(shell: Shell, store: str) -> None:
     ask(store, "line")
     for arguments, words in {

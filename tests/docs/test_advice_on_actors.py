@@ -91,6 +91,7 @@ def devices(monkeypatch: pytest.MonkeyPatch) -> Any:
     return module
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(("method", "keeps_order"), [("tell", False), ("ask", True)])
 def test_only_an_ask_keeps_the_order_between_replicas(
     devices: Any, method: str, keeps_order: bool

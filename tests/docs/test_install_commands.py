@@ -53,6 +53,7 @@ def test_the_search_tells_a_name_from_a_path_or_a_url(text: str, fetches_the_nam
     assert bool(BY_NAME.search(text)) == fetches_the_name
 
 
+@pytest.mark.thorough
 def test_no_text_installs_effactor_by_name() -> None:
     texts = texts_for_users()
     if "on PyPI yet" not in texts[INSTALL_PAGE]:  # the name is ours

@@ -88,6 +88,7 @@ async def killed_after_block(sim: Simulation, *workflows: Any) -> AsyncGenerator
 # ---------------------------------------------------------------- one at a time
 
 
+@pytest.mark.thorough
 def test_a_burst_is_imported_in_order_despite_corrupt_files_and_a_kill() -> None:
     work = Work()
     work.corrupt = [0, 7, 8]
@@ -173,6 +174,7 @@ def test_steady_changes_are_all_synced(pause: int, quiet: str, first_sizes: set[
     assert len(work.subjects()[0]) in first_sizes
 
 
+@pytest.mark.thorough
 def test_a_stuck_sync_keeps_its_batch_and_the_later_changes() -> None:
     work = Work()
     work.corrupt = [[0, 1]]
@@ -329,6 +331,7 @@ def test_tenants_with_backlogs_take_turns(limits: str, backlog: int) -> None:
 # ---------------------------------------------------------------- other machines
 
 
+@pytest.mark.thorough
 def test_only_another_ocr_worker_takes_over_from_a_killed_one() -> None:
     work = Work()
     work.corrupt = [5]

@@ -59,6 +59,7 @@ def test_only_a_group_gets_a_sale_again_after_a_failure(
     assert simulate(scenario).value == expected
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("is_careful", [False, True])
 def test_a_restart_finds_a_member_of_a_group_that_bills_twice(*, is_careful: bool) -> None:
     async def bills_once(sim: Simulation) -> None:
@@ -84,6 +85,7 @@ def test_a_restart_finds_a_member_of_a_group_that_bills_twice(*, is_careful: boo
     assert ("billed twice" in str(verdict)) is not is_careful
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("skips", [False, True])
 def test_a_restart_finds_a_mailbox_on_redis_that_reserves_twice(*, skips: bool) -> None:
     mailbox = RedisMailbox("redis://localhost", "shop:inventory")
@@ -108,6 +110,7 @@ def test_a_restart_finds_a_mailbox_on_redis_that_reserves_twice(*, skips: bool) 
     assert ("2 reservations" in str(verdict)) is not skips
 
 
+@pytest.mark.thorough
 def test_an_agent_counts_the_repeated_event_of_a_workflow_once() -> None:
     app = App("bank")
     transfers = app.topic("transfers", value_type=Transfer)

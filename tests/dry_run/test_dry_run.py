@@ -331,6 +331,7 @@ def test_a_loop_ends_even_if_the_program_catches_everything(answer: object) -> N
     assert caught.value.busiest == ("/inventory",)
 
 
+@pytest.mark.thorough
 def test_a_loop_without_operations_ends(monkeypatch: pytest.MonkeyPatch) -> None:
     @program
     def spinning() -> Do[None]:

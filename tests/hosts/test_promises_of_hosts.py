@@ -110,6 +110,7 @@ def fail(error: BaseException) -> Any:
 # ------------------------------------------------------------ as in one process
 
 
+@pytest.mark.thorough
 @on_hosts
 async def test_a_program_places_an_actor_which_keeps_the_name_of_its_class(
     system: ActorSystem,
@@ -230,6 +231,7 @@ async def test_a_stream_is_ahead_by_its_credits_and_ends_when_it_is_left(
     assert [item async for item in ref.ask_stream(Add(2))] == [2]
 
 
+@pytest.mark.thorough
 @on_hosts
 async def test_an_actor_on_a_host_can_leave_the_stream_of_another_one(system: ActorSystem) -> None:
     producer, _ = await placed(system)
@@ -292,6 +294,7 @@ async def test_watch_stop_and_join_work_in_both_directions(system: ActorSystem) 
     await until(lambda: at_home == ["/placed"])
 
 
+@pytest.mark.thorough
 @on_hosts
 async def test_refs_work_between_the_home_and_all_hosts(system: ActorSystem) -> None:
     near = await system.spawn(Counter, "near", mailbox=MemoryMailbox(5))
@@ -325,6 +328,7 @@ async def test_a_pool_has_a_worker_on_each_host(system: ActorSystem) -> None:
     assert min(await asyncio.gather(ref.ask(Add(1)), ref.ask(Add(1)))) == 1
 
 
+@pytest.mark.thorough
 @on_hosts
 async def test_virtual_actors_are_activated_at_home_and_stop_when_idle(system: ActorSystem) -> None:
     far, _ = await placed(system)
@@ -467,6 +471,7 @@ class Locks(Counter):
         yield 1
 
 
+@pytest.mark.thorough
 @on_hosts
 async def test_an_item_that_cannot_travel_fails_only_its_stream(system: ActorSystem) -> None:
     far: Any = (await placed(system, Locks))[0]
@@ -596,6 +601,7 @@ async def test_options_of_a_class_that_a_lambda_hides_are_an_error(system: Actor
     assert not system.actors()
 
 
+@pytest.mark.thorough
 @on_hosts
 async def test_a_placed_persistent_actor_stores_its_timers_and_can_be_deleted(
     system: ActorSystem,
@@ -615,6 +621,7 @@ async def test_a_placed_persistent_actor_stores_its_timers_and_can_be_deleted(
     assert await account.ask(Add(1)) == 1
 
 
+@pytest.mark.thorough
 @on_hosts
 async def test_a_placed_persistent_actor_can_delete_its_own_state(system: ActorSystem) -> None:
     def delete(actor: Account) -> None:
@@ -639,6 +646,7 @@ class Bank(Counter, persistent="bank"):
     pass
 
 
+@pytest.mark.thorough
 @on_hosts
 async def test_a_cycle_across_replicas_ends_at_the_ask_of_a_placed_actor(
     system: ActorSystem,
@@ -691,6 +699,7 @@ async def test_a_killed_host_loses_the_running_ask_and_the_state_but_no_messages
     assert lines == ["started", "blocks", "restart ConnectionError", "started"]
 
 
+@pytest.mark.thorough
 @on_hosts
 async def test_the_calls_that_a_connection_serves_are_interrupted_when_it_ends(
     system: ActorSystem,

@@ -106,6 +106,7 @@ class Overlapping(Actor[Work], concurrency=3):
         await asyncio.sleep(message.seconds)
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     ("actor", "name"),
     [
@@ -140,6 +141,7 @@ def test_a_gauge_has_the_age_of_the_oldest_running_handler_of_each_class(
     assert simulate(scenario, jitter=0).error is None
 
 
+@pytest.mark.thorough
 def test_of_the_handlers_that_overlap_in_one_actor_the_oldest_counts(meters: Meters) -> None:
     async def scenario() -> None:
         async with ActorSystem("s") as system:

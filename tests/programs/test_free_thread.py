@@ -127,6 +127,7 @@ def test_a_fault_names_the_function() -> None:
     assert "the call of price" in str(failure.error)
 
 
+@pytest.mark.thorough
 def test_the_seed_decides_the_order_of_threads() -> None:
     def scenario(sim: Simulation) -> str:
         order: list[str] = []

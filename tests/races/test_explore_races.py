@@ -63,6 +63,7 @@ def race_of(verdict: Verdict) -> RaceFound:
     return verdict.failure.error
 
 
+@pytest.mark.thorough
 def test_two_buyers_are_found_without_an_assertion() -> None:
     race = race_of(race_on_stock(buy(), buy()))
     assert race.kind == "data"
@@ -71,6 +72,7 @@ def test_two_buyers_are_found_without_an_assertion() -> None:
     )
 
 
+@pytest.mark.thorough
 def test_a_failure_is_shrunk_replays_and_has_a_page() -> None:
     failure = race_on_stock(buy(), buy()).failure
     assert failure is not None
@@ -213,6 +215,7 @@ def test_a_refusal_or_a_crash_with_an_effect_is_of_the_kind_data(status: int) ->
     )
 
 
+@pytest.mark.thorough
 def test_another_result_of_functions_passes_and_is_listed() -> None:
     verdict = race_for_a_seat(lambda: Reply(201))
     assert verdict.ok
@@ -251,6 +254,7 @@ def test_a_large_number_that_is_never_restored_is_not_taken_for_generated() -> N
     assert race_of(explore_races(pay, pay, setup=account.clear, observe=lambda: account))
 
 
+@pytest.mark.thorough
 def test_a_cache_that_fills_in_the_first_run_does_no_harm() -> None:
     cache: list[str] = []
 
@@ -442,6 +446,7 @@ def test_the_keys_of_redis_are_compared(redis_server: Any, is_atomic: bool) -> N
         assert race_of(verdict).columns == ("redis:visits.value",)
 
 
+@pytest.mark.thorough
 def test_a_unique_time_and_a_measured_duration_are_no_race(tmp_path: Path) -> None:
     def run_sql(statement: str, *values: object) -> None:
         with closing(sqlite3.connect(tmp_path / "log.db", isolation_level=None)) as db:

@@ -142,6 +142,7 @@ async def check_that_others_proceed(system: ActorSystem) -> None:
     await eventually(partial(system.ask, ADA, read), ["ring"])
 
 
+@pytest.mark.thorough
 @on_each_store
 async def test_a_slow_receiver_delays_no_other_of_its_class_and_later_gets_each_message_once(
     first: ActorSystem, second: ActorSystem
@@ -154,6 +155,7 @@ async def test_a_slow_receiver_delays_no_other_of_its_class_and_later_gets_each_
     assert Mailer.sent == Counter(["quick 0", *(f"slow {sender}" for sender in range(SENDERS))])
 
 
+@pytest.mark.thorough
 @on_each_store
 async def test_nor_does_its_backlog_that_a_dead_process_has_left(
     first: ActorSystem, second: ActorSystem
@@ -181,6 +183,7 @@ async def test_nor_does_its_backlog_that_a_dead_process_has_left(
     assert Mailer.sent["slow model"] == 1 + SENDERS
 
 
+@pytest.mark.thorough
 def test_a_receiver_that_is_down_delays_nobody_and_none_of_its_tracks_waits_in_memory() -> None:
     async def scenario() -> None:
         back_at = clock() + 300
@@ -202,6 +205,7 @@ def test_a_receiver_that_is_down_delays_nobody_and_none_of_its_tracks_waits_in_m
     in_virtual_time(scenario)
 
 
+@pytest.mark.thorough
 def test_messages_that_wait_for_a_failed_restart_still_count_towards_the_limit(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
@@ -226,6 +230,7 @@ def test_messages_that_wait_for_a_failed_restart_still_count_towards_the_limit(
     in_virtual_time(scenario)
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     ("error", "mailers"),
     [
@@ -257,6 +262,7 @@ def test_tracks_that_keep_failing_make_way(error: type[Exception], mailers: list
     in_virtual_time(scenario)
 
 
+@pytest.mark.thorough
 def test_senders_with_long_queues_take_turns_and_each_keeps_its_order() -> None:
     async def scenario() -> None:
         use_transport(lambda _: asyncio.sleep(0.1))
@@ -275,6 +281,7 @@ def test_senders_with_long_queues_take_turns_and_each_keeps_its_order() -> None:
     in_virtual_time(scenario)
 
 
+@pytest.mark.thorough
 @on_each_store
 async def test_stashed_messages_leave_room_for_the_message_that_they_wait_for(
     first: ActorSystem, second: ActorSystem
@@ -287,6 +294,7 @@ async def test_stashed_messages_leave_room_for_the_message_that_they_wait_for(
     assert Mailer.sent.total() == len(Mailer.sent) == SENDERS + 1
 
 
+@pytest.mark.thorough
 def test_a_quick_receiver_gets_all_of_a_senders_messages_while_many_of_its_class_hang() -> None:
     async def scenario() -> None:
         is_up = asyncio.Event()
@@ -304,6 +312,7 @@ def test_a_quick_receiver_gets_all_of_a_senders_messages_while_many_of_its_class
     in_virtual_time(scenario)
 
 
+@pytest.mark.thorough
 def test_receivers_with_long_queues_make_way_for_the_backlog_of_another() -> None:
     async def scenario() -> None:
         use_transport(lambda mail: asyncio.sleep(1 if "slow" in mail else 0))
@@ -334,6 +343,7 @@ def test_a_burst_for_a_broker_in_memory_stays_with_the_subscribers_of_its_proces
     in_virtual_time(scenario)
 
 
+@pytest.mark.thorough
 def test_many_busy_timers_stay_in_the_store_and_delay_no_message_for_their_class() -> None:
     async def scenario() -> None:
         may_end = asyncio.Event()
@@ -376,6 +386,7 @@ async def test_a_track_that_another_process_has_taken_over_stays_with_it(
         assert await query(first, tracks) == [row]
 
 
+@pytest.mark.thorough
 def test_the_gauge_has_the_age_of_the_oldest_entry_even_if_that_is_in_a_backlog() -> None:
     async def scenario() -> None:
         async with replicas(1) as [system]:
@@ -390,6 +401,7 @@ def test_the_gauge_has_the_age_of_the_oldest_entry_even_if_that_is_in_a_backlog(
     in_virtual_time(scenario)
 
 
+@pytest.mark.thorough
 def test_an_old_backlog_is_logged_but_not_for_each_message(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
@@ -408,6 +420,7 @@ def test_an_old_backlog_is_logged_but_not_for_each_message(
     in_virtual_time(scenario)
 
 
+@pytest.mark.thorough
 def test_a_shutdown_still_delivers_the_backlog_of_a_quick_receiver() -> None:
     async def scenario() -> None:
         use_transport(lambda _: asyncio.sleep(0.01))
@@ -427,6 +440,7 @@ async def _refuse(_mail: str) -> None:
     raise ConnectionError
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     ("transport", "longest"),
     [(_refuse, 0), (_take_a_second, relay.DRAIN_TIMEOUT + MOST_IN_MEMORY)],

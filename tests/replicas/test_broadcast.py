@@ -144,6 +144,7 @@ async def test_all_subscribers_see_the_same_order_of_two_publishers(url: str) ->
         assert await take(first, 10) == await take(second, 10)
 
 
+@pytest.mark.thorough
 @on_both
 async def test_a_persistent_actor_is_heard_in_its_order_from_any_replica(url: str) -> None:
     async with systems(3, url, store=url) as replicas:
@@ -167,6 +168,7 @@ async def test_large_equal_and_odd_messages_arrive_unchanged(url: str) -> None:
         assert sorted(await take(loop, len(sent))) == sorted(sent)
 
 
+@pytest.mark.thorough
 @on_both
 async def test_the_largest_message_arrives_and_a_larger_message_is_refused(url: str) -> None:
     largest = "x" * ((15 << 20) - 200)
@@ -282,6 +284,7 @@ async def test_a_persistent_subscriber_is_refused_with_the_code_to_write(url: st
             await system.run_free(free_subscribe(numbers, counter))
 
 
+@pytest.mark.thorough
 @simulated
 async def test_a_persistent_subscriber_on_a_host_is_refused_too() -> None:
     async with ActorSystem(store=URL, broker=URL) as system:
@@ -388,6 +391,7 @@ async def test_a_kill_ends_the_loops_and_publishes_of_its_clients(sim: Simulatio
         assert await take(surviving, 1) == [2]
 
 
+@pytest.mark.thorough
 def test_a_search_finds_that_another_system_hears_a_message_later() -> None:
     async def expects_no_delay() -> None:
         async with systems(2, URL) as (first, second):

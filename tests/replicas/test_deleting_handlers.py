@@ -329,6 +329,7 @@ async def test_a_deletion_that_has_lost_its_lease_is_decided_again() -> None:
 # ---------------------------------------------------------------- timers
 
 
+@pytest.mark.thorough
 @on_each_store
 async def test_a_deletion_removes_all_timers_of_its_actor_and_no_others(
     first: ActorSystem, second: ActorSystem
@@ -543,6 +544,7 @@ class Session(Actor[Any], persistent="session"):
         self.visits = state
 
 
+@pytest.mark.thorough
 @simulated
 async def test_a_session_stays_expired_after_a_repeated_visit_and_a_read_that_deletes() -> None:
     session = virtual(Session, "ada")

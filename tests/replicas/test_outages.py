@@ -187,6 +187,7 @@ def test_a_concurrent_receiver_that_is_back_gets_more_and_more_messages_at_once(
     in_virtual_time(scenario)
 
 
+@pytest.mark.thorough
 @on_each_store
 async def test_tracks_that_have_failed_deliver_each_message_once_and_in_order(
     first: ActorSystem, second: ActorSystem

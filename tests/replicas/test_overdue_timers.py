@@ -85,6 +85,7 @@ async def test_only_the_messages_that_were_sent_after_its_time_wait_for_a_timer(
     assert lines == ["slow", *"1234", "ring", *"56"]
 
 
+@pytest.mark.thorough
 def test_a_state_that_has_expired_during_a_downtime_does_not_come_back(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

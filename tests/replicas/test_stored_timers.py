@@ -119,6 +119,7 @@ async def test_equal_timers_without_a_name_each_ring(
     assert await second.ask(ADA, read) == ["ring", "ring"]
 
 
+@pytest.mark.thorough
 @on_each_store
 async def test_a_timer_whose_message_waits_can_still_be_cancelled_or_replaced(
     first: ActorSystem, second: ActorSystem
@@ -170,6 +171,7 @@ async def test_a_timer_that_is_cancelled_after_its_handler_lost_the_lease_needs_
             assert await first.ask(ADA, read) == []
 
 
+@pytest.mark.thorough
 @on_each_store
 async def test_a_periodic_timer_ticks_until_it_is_cancelled(
     first: ActorSystem, second: ActorSystem
@@ -324,6 +326,7 @@ def despite_failures(scenario: Callable[[], Any]) -> None:
     assert run.value, run.error
 
 
+@pytest.mark.thorough
 def test_a_failing_tick_is_retried_each_minute_for_ever(monkeypatch: pytest.MonkeyPatch) -> None:
     async def scenario() -> bool:
         bell = Bell(monkeypatch)
@@ -375,6 +378,7 @@ async def test_a_middleware_that_skips_a_tick_does_not_end_the_timer() -> None:
         assert await diary.ask(read) == ["tick", "tick"]
 
 
+@pytest.mark.thorough
 @simulated
 async def test_the_id_of_a_timer_can_be_passed_on(monkeypatch: pytest.MonkeyPatch) -> None:
     async def on_line(diary: Diary, line: str) -> None:
@@ -415,6 +419,7 @@ async def test_a_timer_that_is_due_soon_does_not_wait_for_the_next_poll(
         await until_delivered(system)
 
 
+@pytest.mark.thorough
 @on_each_store
 async def test_the_timers_of_an_actor_ring_in_the_order_of_their_times(
     first: ActorSystem, second: ActorSystem

@@ -145,6 +145,7 @@ async def test_a_self_ask_is_a_deadlock_even_after_a_wait(
         await asking
 
 
+@pytest.mark.thorough
 @on_each_store
 async def test_rows_without_a_state_are_not_listed_and_are_pruned_unless_leased(
     first: ActorSystem, second: ActorSystem
@@ -443,6 +444,7 @@ async def test_a_base_exception_leaves_neither_a_lease_nor_a_change(
     assert sorted(await second.ask(ADA, read)) == ["a", "b", "c"]
 
 
+@pytest.mark.thorough
 @with_simulation
 async def test_a_tell_that_expires_or_is_cut_off_while_it_waits_is_a_dead_letter(
     sim: Simulation, log: pytest.LogCaptureFixture

@@ -260,6 +260,7 @@ def set_timer(name: str) -> Add:
     return Add("", then)
 
 
+@pytest.mark.thorough
 async def test_a_deletion_shares_the_commit_of_earlier_messages_but_not_of_later_ones(
     system: ActorSystem, tmp_path: Path
 ) -> None:

@@ -232,6 +232,7 @@ async def fails_after_two_replicas() -> None:
             assert await b.run_free(pay_in(5)) == 0
 
 
+@pytest.mark.thorough
 def test_each_diagram_has_a_lane_for_each_copy_of_an_actor_and_of_a_program() -> None:
     failure = explore(fails_after_two_replicas, 1).failure
     assert failure is not None

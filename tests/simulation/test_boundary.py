@@ -220,6 +220,7 @@ def test_a_name_that_is_bound_later_is_found_too(monkeypatch: pytest.MonkeyPatch
     assert in_a_handler(lambda: vars(by_name)["later"]()) == EPOCH
 
 
+@pytest.mark.thorough
 def test_a_module_that_is_imported_later_is_found_too(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:

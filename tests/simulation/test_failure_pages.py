@@ -195,6 +195,7 @@ def test_the_report_and_the_page_name_the_race_and_the_page_lists_its_steps(
     assert page.count("First difference") == 2
 
 
+@pytest.mark.thorough
 def test_the_page_of_a_crash_sweep_hides_the_id_that_the_sweep_gave_its_run(tmp_path: Path) -> None:
     page = KINDS["crash"](tmp_path).html()
     assert "<b>the run</b>" in page

@@ -74,6 +74,7 @@ async def a_handler_opens_the_endpoint() -> None:
         await opener.ask("open")
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("order", ["any", "asyncio"])
 @pytest.mark.parametrize(
     "opening", [a_datagram_waits, the_server_speaks_first, a_handler_opens_the_endpoint]

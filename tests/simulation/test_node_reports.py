@@ -293,6 +293,7 @@ def test_an_address_that_had_a_listener_gets_no_note(host: str, listens_first: b
     assert "listened at 127.0.0.1:7001, and" in " ".join(str(failure_of(scenario)).split())
 
 
+@pytest.mark.thorough
 def test_words_that_do_not_fit_on_their_arrow_stand_in_the_margin() -> None:
     async def scenario(sim: Simulation) -> None:
         await sim.system.spawn(Voter, "voter")
@@ -304,6 +305,7 @@ def test_words_that_do_not_fit_on_their_arrow_stand_in_the_margin() -> None:
     )
 
 
+@pytest.mark.thorough
 def test_the_page_redacts_a_packet_before_it_is_split_into_words() -> None:
     async def scenario(sim: Simulation) -> None:
         await sim.system.spawn(Voter, "voter")
@@ -432,6 +434,7 @@ def test_a_lost_datagram_is_named_and_the_routine_is_left_out() -> None:
     assert report.count("ping") <= 2
 
 
+@pytest.mark.thorough
 def test_the_packet_that_breaks_an_invariant_is_marked() -> None:
     async def scenario(sim: Simulation) -> None:
         west = await two_nodes(sim)

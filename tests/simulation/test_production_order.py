@@ -192,6 +192,7 @@ def test_work_that_is_a_little_too_long_ends_before_its_timeout() -> None:
     assert simulate(scenario, max_steps=1000).error is None
 
 
+@pytest.mark.thorough
 def test_advance_returns_beside_a_poller() -> None:
     class Waiter(Actor[ActorRef[str]]):
         async def on_receive(self, message: ActorRef[str]) -> None:

@@ -172,6 +172,7 @@ def test_a_run_of_ten_thousand_steps_is_repeated_only_three_times() -> None:
     assert len(runs) == 1 + 3
 
 
+@pytest.mark.thorough
 def test_only_the_beginning_of_a_long_run_is_traced(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(watching, "_LONGEST_FULL_TRACE", 250)
     allow_steps(monkeypatch, 0)

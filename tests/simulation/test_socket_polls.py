@@ -187,6 +187,7 @@ def test_a_thread_that_polls_in_vain_is_a_livelock() -> None:
     assert isinstance(simulate(scenario, max_steps=100).error, Livelock)
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("has_input", [by_select, by_recv])
 def test_a_task_that_polls_without_an_await_is_refused(
     has_input: Callable[[socket.socket], bool],

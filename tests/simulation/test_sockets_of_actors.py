@@ -343,6 +343,7 @@ def test_a_listener_of_the_test_outlives_the_actor_that_serves_it() -> None:
     passes(scenario)
 
 
+@pytest.mark.thorough
 @ORDERS
 def test_a_search_partitions_a_connection_and_its_token_replays(order: Order) -> None:
     async def scenario(sim: Simulation) -> None:
@@ -377,6 +378,7 @@ def send(letters: str, address: Any = ADDRESS) -> None:
             sender.sendto(letter.encode(), address)
 
 
+@pytest.mark.thorough
 @ORDERS
 @pytest.mark.parametrize(
     ("kind", "unusual"),

@@ -29,6 +29,7 @@ def started(*functions: Callable[[], object]) -> list[threading.Thread]:
     return threads
 
 
+@pytest.mark.thorough
 def test_the_order_of_two_threads_is_a_choice_that_replays() -> None:
     def scenario() -> None:
         log: list[str] = []

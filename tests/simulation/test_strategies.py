@@ -148,6 +148,7 @@ def test_a_property_over_two_actors_is_found_broken() -> None:
     assert "a first" in str(verdict.failure.error)
 
 
+@pytest.mark.thorough
 def test_a_look_at_an_actor_before_all_is_quiet_depends_on_it() -> None:
     seen: set[int] = set()
 

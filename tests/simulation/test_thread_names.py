@@ -90,6 +90,7 @@ def test_an_uncaught_error_names_its_thread_but_not_in_the_digest() -> None:
     assert simulate(scenario).digest == run.digest
 
 
+@pytest.mark.thorough
 def test_names_that_differ_in_each_run_change_neither_token_nor_digest() -> None:
     unnamed = race_of(lambda: None)
     named = race_of(ever_new_names())
@@ -101,6 +102,7 @@ def test_names_that_differ_in_each_run_change_neither_token_nor_digest() -> None
     assert replay(named, failure.token).digest == replay(unnamed, failure.token).digest
 
 
+@pytest.mark.thorough
 def test_a_report_has_one_name_for_a_thread_whose_name_differs_in_each_run() -> None:
     failure = failure_of(race_of(ever_new_names()))
     report = failure.explain()

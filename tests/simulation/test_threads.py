@@ -142,6 +142,7 @@ def test_a_call_that_is_cancelled_before_it_began_never_runs() -> None:
     assert {(False, False), (True, True)} <= seen
 
 
+@pytest.mark.thorough
 def test_six_calls_that_wait_for_a_seventh_hang_only_in_a_default_executor_of_that_size() -> None:
     async def scenario() -> None:
         event = threading.Event()

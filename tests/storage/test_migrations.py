@@ -172,6 +172,7 @@ async def test_a_system_that_was_not_entered_migrates_for_its_first_actor(store:
         assert await rows_of(store, USES_ALL) == []
 
 
+@pytest.mark.thorough
 async def test_a_busy_worker_survives_a_new_column_in_every_table(store: str) -> None:
     async def use(durable: Durable) -> None:
         for run in ("paid", "terminated"):

@@ -156,6 +156,7 @@ def test_each_kind_of_shareable_transaction_has_random_members() -> None:
     assert [kind for kind in Kind if kind not in DRAWINGS] == []
 
 
+@pytest.mark.thorough
 def test_no_further_transaction_is_shared_under_the_name_of_a_tested_kind() -> None:
     """If this fails, add the new transaction to random_members.py, and then to `USES`."""
     found: list[str] = []

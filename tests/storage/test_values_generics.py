@@ -136,6 +136,7 @@ def test_a_reader_sees_the_fields_without_the_class():
     assert shown(Values().dumps(Page[int](items=[1]))) == "Page(items=[1])"
 
 
+@pytest.mark.thorough
 def test_an_argument_without_a_name_is_refused():
     class Local(BaseModel):
         pass

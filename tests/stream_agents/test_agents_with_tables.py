@@ -420,6 +420,7 @@ async def test_an_event_whose_changes_the_broker_refuses_comes_again(
         assert await sums.snapshot() == {"a": 111, "b": 111}
 
 
+@pytest.mark.thorough
 def test_the_events_of_two_topics_reach_the_changelog_in_order() -> None:
     async def body(_: ActorSystem) -> dict[str, int]:
         app = App("bank", broker=MemoryBroker(encode=True))

@@ -93,10 +93,12 @@ async def test_an_agent_replies_only_once_its_app_has_started(world: World) -> N
         assert await office.postage.ask(parcel) == 6.0
 
 
+@pytest.mark.thorough
 async def test_an_ask_follows_its_event_through_a_grouping(world: World) -> None:
     await check_grouping(import_module("post_office"))
 
 
+@pytest.mark.thorough
 async def test_a_stream_needs_no_agent_and_ends_with_its_app(world: World) -> None:
     await check_stream_without_an_agent(import_module("post_office"))
 

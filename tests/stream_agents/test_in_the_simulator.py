@@ -236,6 +236,7 @@ async def close_a_window(on_window_close: Any) -> None:
         await asyncio.sleep(5)
 
 
+@pytest.mark.thorough
 def test_a_typo_in_on_window_close_fails_the_test() -> None:
     async def scenario() -> None:
         await close_a_window(lambda *window: window.total)

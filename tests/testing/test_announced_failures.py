@@ -120,6 +120,7 @@ def test_a_worker_of_xdist_shows_the_failure_on_stderr(session: Session) -> None
     result.stderr.fnmatch_lines(LINES)
 
 
+@pytest.mark.thorough
 def test_pytest_announces_no_skip(session: Session) -> None:
     result = session("def test_skipped(sim): pytest.skip('no')")
     result.assert_outcomes(skipped=1)

@@ -357,6 +357,7 @@ def test_ran(): assert loops == [None]
     result.stdout.fnmatch_lines(["the tests for trio ran as usual, and were not explored"])
 
 
+@pytest.mark.thorough
 def test_a_deadlock_names_the_test_and_no_fixture_that_waits_for_its_end(session: Session) -> None:
     body = """
 import asyncio, pytest_asyncio

@@ -488,6 +488,7 @@ def with_two_tasks() -> Do[None, Any]:
     yield from free_call(calls_in_two_tasks)
 
 
+@pytest.mark.thorough
 def test_a_trial_crashes_at_the_point_that_was_listed(monkeypatch: pytest.MonkeyPatch) -> None:
     listed: dict[RunMoment, str] = {}
     crashed: dict[RunMoment, str] = {}
@@ -506,6 +507,7 @@ def test_a_trial_crashes_at_the_point_that_was_listed(monkeypatch: pytest.Monkey
     assert crashed == listed
 
 
+@pytest.mark.thorough
 def test_a_crash_that_falls_on_the_start_of_a_thread_is_an_ordinary_crash() -> None:
     crashes: list[str] = []
     for offset in range(2, 7):

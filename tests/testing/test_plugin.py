@@ -285,6 +285,7 @@ def test_value(sim): ...
     assert """pytest.mark.explore: explore: order must be "any" or "asyncio", got 'soon'""" in said
 
 
+@pytest.mark.thorough
 def test_a_plain_test_with_the_mark_shares_its_thread_with_its_fixtures(session: Session) -> None:
     body = """
 import sqlite3, threading

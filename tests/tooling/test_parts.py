@@ -242,16 +242,19 @@ def test_commits_and_uncommitted_and_untracked_files_are_changes(cloned: Stubbed
     assert first_line(cloned, "--changed HEAD") == "parts of the gate: check streams docs"
 
 
+@pytest.mark.thorough
 def test_named_parts_run_beside_those_that_a_change_needs(cloned: StubbedGate) -> None:
     cloned.write("effactor/django/new.py")
     assert first_line(cloned, "hosts --changed") == "parts of the gate: check sql hosts"
 
 
+@pytest.mark.thorough
 def test_a_moved_file_needs_the_parts_of_both_places(cloned: StubbedGate) -> None:
     cloned.git("mv effactor/streams effactor/django")
     assert first_line(cloned, "--changed") == "parts of the gate: check sql streams"
 
 
+@pytest.mark.thorough
 def test_a_later_commit_of_the_upstream_is_no_change(cloned: StubbedGate) -> None:
     cloned.git("switch main")
     cloned.write("effactor/django/theirs.py")
@@ -295,6 +298,7 @@ def test_a_path_needs_the_parts_of_its_innermost_entry_and_an_unknown_one_needs_
     assert parts_needed_by([path]) == {"check", *parts}
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     ("path", "parts"),
     [("tests/hosts/helper.py", "sql streams hosts"), ("docs/page.md", "sql docs")],
@@ -309,6 +313,7 @@ def test_a_helper_or_a_page_needs_the_parts_that_use_it(
     assert first_line(cloned, "--changed HEAD") == f"parts of the gate: check {parts}"
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     ("user", "code", "parts"),
     [

@@ -261,6 +261,7 @@ async def test_it_decodes_the_signals_of_a_run_that_is_stuck_at_an_exception(
     assert_names_run(problems, engine, "a signal that it has not received")
 
 
+@pytest.mark.thorough
 @simulated
 async def test_it_decodes_the_result_of_a_child_that_has_ended_before_its_start_step(
     monkeypatch: pytest.MonkeyPatch,

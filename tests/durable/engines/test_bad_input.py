@@ -310,6 +310,7 @@ async def test_a_clock_that_was_ahead_delays_no_later_timer(file: Path) -> None:
         await durable.run(main(), id="r")
 
 
+@pytest.mark.thorough
 @simulated
 async def test_an_end_by_an_error_counts_as_a_crash_and_an_orderly_one_does_not() -> None:
     async def starts(*, fails: bool) -> str:

@@ -293,6 +293,7 @@ async def test_a_cleanup_that_times_out_is_resumed_with_its_key(engine: Engine) 
     assert calls_of("around two steps").count("note") == 1
 
 
+@pytest.mark.thorough
 @on("simulated")
 async def test_resume_after_a_timeout_counts_as_an_attempt_each_time(engine: Engine) -> None:
     async with started(engine, {"r": CHARGE.ensure(HANGING_REFUND.timeout(2))}) as durable:
@@ -365,6 +366,7 @@ def logging_with_a_typo() -> Do[None, Any]:
         yield from free_log("info", "ended", details=bug())
 
 
+@pytest.mark.thorough
 @on_each_engine
 async def test_fail_gives_up_one_cleanup_and_interrupts_the_whole_run(engine: Engine) -> None:
     reset(charge=ALWAYS, refund=ALWAYS)
@@ -838,6 +840,7 @@ async def test_cancel_and_fail_refund_a_run_that_is_refused(engine: Engine) -> N
     assert provider.calls.count("refund") == len(bodies)
 
 
+@pytest.mark.thorough
 @on_each_engine
 async def test_the_advised_code_continues_a_refused_run_or_finishes_its_cleanup(
     engine: Engine,
@@ -1395,6 +1398,7 @@ def parse(file: int) -> Do[str, Any]:
     return (yield from step("corrupt" if file else "parse"))
 
 
+@pytest.mark.thorough
 @on_each_engine
 async def test_a_caller_is_told_of_the_stuck_descendants_for_which_a_run_waits(
     engine: Engine,

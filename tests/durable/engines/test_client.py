@@ -63,6 +63,7 @@ def client_of(where: Any) -> closing[DurableClient]:
     return closing(DurableClient(where, [waiting], service=SERVICE))
 
 
+@pytest.mark.thorough
 @on_each_engine
 def test_it_starts_signals_reads_and_repairs_runs(
     kind: str, request: pytest.FixtureRequest

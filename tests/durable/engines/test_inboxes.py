@@ -366,6 +366,7 @@ async def test_the_tell_of_a_run_is_repeated_with_its_key(engine: Engine) -> Non
         assert bodies == ['"one"', '"one"', '"two"']
 
 
+@pytest.mark.thorough
 @on_every_engine
 async def test_a_run_is_stuck_at_its_tell_until_a_worker_has_the_receiver(engine: Engine) -> None:
     sender = f"{engine.id} sender"
@@ -762,6 +763,7 @@ async def test_only_the_journal_grows_with_the_inboxes(engine: Engine) -> None:
             assert state.signal_keys == {}
 
 
+@pytest.mark.thorough
 @simulated
 async def test_a_run_keeps_nothing_for_an_inbox_without_messages() -> None:
     @program
@@ -883,6 +885,7 @@ async def test_a_run_cannot_receive_from_the_inbox_of_another() -> None:
 # ---------------------------------------------------------------- the crash sweep
 
 
+@pytest.mark.thorough
 def test_the_sweep_withholds_a_signal_while_a_run_waits_for_an_actor() -> None:
     @program
     def main() -> Do[Any, Any]:

@@ -565,6 +565,7 @@ def handling(style: str) -> Do[str, Any]:
         raise
 
 
+@pytest.mark.thorough
 @on_each_engine
 async def test_after_log_lines_alone_resume_repeats_the_step(engine: Engine) -> None:
     reset(label=1)
@@ -850,6 +851,7 @@ async def test_a_fix_with_another_cleanup_says_what_to_do(engine: Engine) -> Non
             await ticking(durable.result(engine.id))
 
 
+@pytest.mark.thorough
 @on_each_engine
 async def test_of_two_operators_the_one_whose_verb_has_not_counted_is_told(engine: Engine) -> None:
     main = named(dict.fromkeys("abc", step("label").then(free_wait_for_signal("go"))))

@@ -455,6 +455,7 @@ def catching(style: str) -> Do[Any, Any]:
         raise
 
 
+@pytest.mark.thorough
 @with_provider
 async def test_what_would_catch_an_exception_under_run_free_catches_it(engine: Engine) -> None:
     expected = {"refine": "caught", "collect": 1, "stream": "Died", "except": "caught"}

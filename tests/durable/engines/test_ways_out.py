@@ -563,6 +563,7 @@ def pass_on(text: str, hops: int) -> Do[Any, Any]:
     return Again(pass_on(text, 0)) if hops else len(text)
 
 
+@pytest.mark.thorough
 @on_every_engine
 async def test_a_call_of_almost_the_largest_size_starts_a_child_and_an_again(
     engine: Engine,

@@ -193,11 +193,13 @@ def test_a_sweep_notices_the_use_of_an_open_database() -> None:
     assert "briefly uses a connection" in str(failure.error)
 
 
+@pytest.mark.thorough
 def test_a_simulation_blames_no_import_log_or_library(import_module: Callable[[], object]) -> None:
     actions[:] = [import_module, log_to_a_socket, load_time_zone]
     assert simulate(briefly()).error is None
 
 
+@pytest.mark.thorough
 def test_a_simulation_blames_no_step() -> None:
     actions[:] = [connect, open_database, read_file]
     assert simulate(free_call(act).then(free_thread(act))).error is None

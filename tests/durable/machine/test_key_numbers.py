@@ -241,6 +241,7 @@ STREAMS = {
 }
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("kind", STREAMS)
 @simulated
 async def test_the_keys_in_a_stream_do_not_depend_on_which_part_is_quicker(kind: str) -> None:

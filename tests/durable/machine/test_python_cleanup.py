@@ -436,6 +436,7 @@ async def test_a_worker_logs_once_if_it_has_no_source(
     assert caplog.text.count(f"has no source for {module.__file__}, so") == (0 if has_source else 1)
 
 
+@pytest.mark.thorough
 def test_a_simulated_worker_does_not_log_that_it_has_no_source(
     load: Load, tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:

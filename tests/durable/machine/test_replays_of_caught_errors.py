@@ -193,6 +193,7 @@ async def test_again_starts_the_count_anew_and_repeats_no_warning(
     assert len(warnings_in(caplog)) == expected
 
 
+@pytest.mark.thorough
 @pytest.mark.usefixtures("_early_warning")
 @simulated
 async def test_a_run_warns_once_although_a_new_process_gets_each_error(

@@ -205,6 +205,7 @@ async def test_no_record_and_no_traceback_shows_a_secret(step: Any, ending: str)
     assert "hunter2" not in printed(record) + status.traceback
 
 
+@pytest.mark.thorough
 @on_engines("simulated", "postgres")
 async def test_the_traceback_of_a_round_outlasts_the_next_round(engine: Engine) -> None:
     @program

@@ -548,6 +548,7 @@ async def test_an_id_that_is_used_again_finds_no_old_record(bank: Bank, journal:
         assert await durable.run(main(), id="r") == 2
 
 
+@pytest.mark.thorough
 @on_one
 async def test_a_new_journal_finds_no_old_record_even_with_the_same_keys(
     bank: Bank, tmp_path: Path, monkeypatch: pytest.MonkeyPatch

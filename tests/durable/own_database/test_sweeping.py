@@ -146,6 +146,7 @@ def test_no_finally_of_a_dead_process_writes_to_sqlite(
     assert crash_sweep(main(), reset=look_and_reset, cancel=False, max_downtime=0).ok
 
 
+@pytest.mark.thorough
 def test_the_release_of_the_outermost_savepoint_of_sqlite_is_a_commit(tmp_path: Path) -> None:
     def run(*statements: str) -> list[Any]:
         with closing(sqlite3.connect(tmp_path / "shop.db", isolation_level=None)) as db:

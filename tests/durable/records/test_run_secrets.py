@@ -186,6 +186,7 @@ async def draw_in_all_kinds_of_runs(durable: Durable) -> None:
     await until(lambda: DRAWN.keys() >= KINDS)
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("kind", ["sqlite", pytest.param("postgres", marks=pytest.mark.process)])
 async def test_runs_with_equal_ids_and_keys_draw_other_values(
     request: pytest.FixtureRequest, kind: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
@@ -211,6 +212,7 @@ async def test_runs_with_equal_ids_and_keys_draw_other_values(
     assert len({drawn.number for drawn in everything}) == len(everything)
 
 
+@pytest.mark.thorough
 async def test_no_secret_follows_from_the_label_that_a_run_gets_after_again(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

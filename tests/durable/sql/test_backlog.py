@@ -219,6 +219,7 @@ async def test_a_run_that_has_begun_continues_while_steps_wait_for_threads() -> 
         assert (await durable.status("r")).state == "succeeded"
 
 
+@pytest.mark.thorough
 @simulated
 async def test_runs_that_never_leave_the_threads_keep_no_new_run_out() -> None:
     async with worker() as durable:

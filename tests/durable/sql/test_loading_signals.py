@@ -34,6 +34,7 @@ def receive_in_time(count: int) -> Do[list[Any], Any]:
     return (yield from free_sleep(5).then(receive(["job"] * count)).timeout(10))
 
 
+@pytest.mark.thorough
 @on_engines("simulated", "sqlite", "postgres")
 async def test_each_signal_arrives_once_and_in_order_wherever_a_read_ends(engine: Engine) -> None:
     counts = {"": 1, "a": MANY, "B": SIGNALS_PER_READ, "c": SIGNALS_PER_READ - 1, "é": MANY + 1}

@@ -222,6 +222,7 @@ async def test_a_signal_that_stays_unread_gives_each_round_other_keys() -> None:
     assert KEYS.keys() == {"a", "b", "c"}
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("seed", range(3))
 @simulated
 async def test_rounds_that_read_at_random_never_share_a_key(seed: int) -> None:
@@ -399,6 +400,7 @@ def subjects(invoices: Any) -> set[str]:
     return {invoice.removeprefix("UUID of ").partition(":")[0] for invoice in invoices}
 
 
+@pytest.mark.thorough
 @simulated
 async def test_all_that_a_chain_of_stored_timers_sends_keeps_its_keys() -> None:
     async with shop():
@@ -412,6 +414,7 @@ async def test_all_that_a_chain_of_stored_timers_sends_keeps_its_keys() -> None:
     assert len(KEYS) == 24
 
 
+@pytest.mark.thorough
 @simulated
 async def test_a_periodic_timer_keeps_the_keys_of_a_tick_and_later_ticks_get_new_keys() -> None:
     async with shop():
@@ -509,6 +512,7 @@ class Dunning(Stateless, persistent="dunning"):
 DEBTORS: list[str] = []
 
 
+@pytest.mark.thorough
 @simulated
 async def test_the_id_of_a_send_does_not_depend_on_the_sends_for_others() -> None:
     dunning = partial(process, pay_with_uuid, read_nothing, actors=[Dunning, Cashier])
@@ -571,6 +575,7 @@ async def test_a_chain_of_stored_tells_keeps_its_keys() -> None:
     assert repeated() == {"a"}
 
 
+@pytest.mark.thorough
 def test_without_a_restore_no_id_is_used_twice() -> None:
     """The forwarder "hub" gets many stored tells at once, so they share its commits."""
     KEYS.clear()
@@ -628,6 +633,7 @@ async def test_the_list_of_the_outbox_shows_no_secret() -> None:
     assert "b: run 1" in str(listed)
 
 
+@pytest.mark.thorough
 @simulated
 async def test_a_timer_that_cannot_be_decoded_does_not_show_its_secret(
     caplog: pytest.LogCaptureFixture,

@@ -335,6 +335,7 @@ async def test_a_cancellation_that_its_round_has_missed_reaches_no_later_round()
         assert await rest(durable) == []
 
 
+@pytest.mark.thorough
 @simulated
 async def test_a_new_round_stops_the_step_of_a_terminated_round_on_its_worker() -> None:
     running: list[str] = []
@@ -614,6 +615,7 @@ async def test_prune_deletes_a_key_that_the_current_round_has_read_before_an_aga
         assert await column(durable, KEYS) == []
 
 
+@pytest.mark.thorough
 def test_one_transaction_of_prune_deletes_only_some_of_many_keys() -> None:
     """On Postgres, a statement that takes more than 10 seconds fails each time."""
     keys = 20_000

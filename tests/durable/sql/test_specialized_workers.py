@@ -144,6 +144,7 @@ async def test_a_workflow_that_no_replica_knows_is_stuck(url: str) -> None:
             assert await web.result("r") == []
 
 
+@pytest.mark.thorough
 @on_postgres
 async def test_a_cancelled_child_that_has_never_begun_ends_at_once(url: str) -> None:
     async with worker(url, render_all) as web:
@@ -208,6 +209,7 @@ def test_children_that_have_never_begun_end_in_few_statements() -> None:
         assert statements < backlog
 
 
+@pytest.mark.thorough
 @on_postgres
 async def test_an_again_or_a_round_of_another_workflow_moves_to_its_worker(url: str) -> None:
     async with worker(url, prepare) as web:

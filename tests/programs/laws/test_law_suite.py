@@ -124,6 +124,7 @@ def test_what_is_no_interpreter_is_refused() -> None:
         program_laws(virtual)[0](examples=0)
 
 
+@pytest.mark.thorough
 def test_the_users_operations_are_parts_of_the_programs() -> None:
     called: list[int] = []
 
