@@ -9,6 +9,7 @@ has decoded. They are JSON too, in a tree that follows the message, for the part
 
     a model         {"$unset": ["phone"], "$set": ["excluded_field"], "address": DETAIL}
     other fields    {"price": DETAIL}; "default" if the field had the very object of its default
+    an exception    that, and {"$args": 2} if its `args` are its first two fields
     a sequence      [[2, null], [40, DETAIL]]: so many items in a row have that detail
     a deque         that, or {"maxlen": 5, "items": ...} where pydantic has left out its bound
     a set           {"'item'": DETAIL}, by the canonical text of the decoded item
@@ -69,6 +70,7 @@ _FIELDS_SET: Final = "__pydantic_fields_set__"
 _UNSET: Final = "$unset"
 _SET: Final = "$set"
 _EXTRA: Final = "$extra"
+_ARGS: Final = "$args"
 _DEFAULT: Final = "default"
 _FOLD: Final = "fold"
 _SET_AGAIN: Final = (
@@ -152,6 +154,8 @@ class Comparison:
             return self._for_model(cls)
         if declared_fields(cls) is not None:
             compare = self._for_fields(cls, attribute_in_source, self._check_of_attributes(cls))
+            if issubclass(cls, BaseException):
+                return partial(_with_arguments, compare)
             return partial(_with_defaults, compare) if _omits_defaults(cls) else compare
         if issubclass(cls, list | tuple):
             return self._sequences
@@ -349,6 +353,20 @@ def _with_defaults(compare: Compare, sent: Any, arrived: Any) -> Detail:
         if getattr(sent, field.name) is field.default is not getattr(arrived, field.name):
             details[field.name] = _DEFAULT
     return details
+
+
+def _with_arguments(compare: Compare, sent: BaseException, arrived: BaseException) -> Detail:
+    """Compare two exceptions with fields. No `__init__` has given *arrived* its `args`."""
+    details: dict[str, Detail] = compare(sent, arrived) or {}
+    count = len(sent.args)
+    if count and not arrived.args and _is_equal(sent.args, _first_fields(sent, count)):
+        details[_ARGS] = count
+    return details
+
+
+def _first_fields(value: object, count: int) -> tuple[object, ...]:
+    fields = declared_fields(class_of(value)) or ()
+    return tuple(getattr(value, field.name) for field in islice(fields, count))
 
 
 def _across_classes(sent: object, arrived: object) -> Detail:
@@ -582,6 +600,8 @@ def _restored_fields(value: Any, details: dict[str, Detail], renames: Renames) -
     else:
         for name, part in restored.items():
             object.__setattr__(value, name, part)
+        if _ARGS in details and issubclass(cls, BaseException):
+            object.__setattr__(value, "args", _first_fields(value, details[_ARGS]))
     return value
 
 

@@ -328,3 +328,28 @@ async def test_an_agent_gets_a_record_of_an_imported_class(project: Project) -> 
     async with app, producer:
         await records.send(value=b'{"cents":5,"__faust":{"ns":"lz_records.Sale"}}')
         assert repr(await sales.get()) == "Sale(cents=5)"
+
+
+@simulated
+async def test_an_agent_owns_an_imported_table(project: Project) -> None:
+    shop = project.start(
+        lz_app="""
+            from effactor.brokers import MemoryBroker
+            from effactor.stream_agents import App
+
+            app = App("shop", broker=MemoryBroker())
+            totals = app.Table("totals", default=int, partitions=1)
+        """,
+        lz_shop="""
+            lazy from lz_app import totals
+            from lz_app import app
+
+            @app.agent(app.topic("sales", value_type=int, partitions=1))
+            async def add(stream):
+                async for cents in stream:
+                    totals["all"] += cents
+                    yield totals["all"]
+        """,
+    )
+    async with shop.app:
+        assert await shop.add.ask(5, key="all") == 5

@@ -109,6 +109,13 @@ def test_an_unlisted_member_is_read_by_its_value():
         Values({f"{HERE}.Decline": NewDecline}).loads(text.replace("57", "58"))
 
 
+def test_an_unlisted_member_with_a_further_attribute_is_refused():
+    member = Decline(57)
+    member.bank = "north"
+    with pytest.raises(Unencodable, match="does not list this member"):
+        Values().dumps(member)
+
+
 def test_an_unlisted_member_calls_no_class_but_an_enum():
     with pytest.raises(Undecodable, match="no longer an enum"):
         Values().loads('{"$unlisted pathlib/Path":["A","a"]}')

@@ -255,6 +255,24 @@ def test_a_struct_still_omits_its_defaults_where_it_arrives() -> None:
     assert msgspec.to_builtins(copy, enc_hook=str) == {"path": "a"}
 
 
+@dataclass(frozen=True)
+class Declined(Exception):
+    cents: int
+    reason: str = ""
+
+
+@attrs.define
+class Late(Exception):
+    days: int
+
+
+@pytest.mark.parametrize("error", [Declined(5), Declined(5, "fraud"), Declined(cents=5), Late(2)])
+def test_an_exception_with_fields_keeps_its_arguments(error: Exception) -> None:
+    for copy in (arrived(error), in_field(type(error), error)):
+        assert copy.args == error.args  # first, because `str` crashes Python if they are None
+        assert str(copy) == str(error)
+
+
 def test_a_default_of_another_class_than_its_field_is_kept() -> None:
     class Seat(pydantic.BaseModel):
         side: str = Side.LEFT
@@ -372,6 +390,17 @@ def test_caches_and_attributes_that_the_receiver_makes_again_are_not_sent() -> N
     order = Memoized(150)
     vars(order)["_memo"] = order.euros
     assert vars(arrived(order)) == {"cents": 150, "state": "new"}
+
+
+def test_a_cache_that_getstate_resets_is_not_sent() -> None:
+    class Resetting(Order):
+        @override
+        def __getstate__(self) -> dict[str, object]:
+            return vars(self) | {"_memo": None}
+
+    order = Resetting(150)
+    vars(order)["_memo"] = 1.5
+    assert "_memo" not in vars(arrived(order))
 
 
 @pytest.mark.parametrize("name", ["state", "_note"])

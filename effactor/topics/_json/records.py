@@ -157,7 +157,8 @@ class Dataclass(JsonObject):
     @override
     def is_created_by_msgspec(self) -> bool:
         # `hash` raises for an object that msgspec 0.23 has made, because it lacks the cache.
-        return not caches_hash(self.cls)
+        # Its exceptions lack `args`, so `str` crashes Python.
+        return not caches_hash(self.cls) and not issubclass(self.cls, BaseException)
 
     @override
     def is_known_to_pydantic(self) -> bool:
