@@ -396,7 +396,7 @@ def test_a_cache_that_getstate_resets_is_not_sent() -> None:
     class Resetting(Order):
         @override
         def __getstate__(self) -> dict[str, object]:
-            return vars(self) | {"_memo": None}
+            return {**vars(self), "_memo": None}
 
     order = Resetting(150)
     vars(order)["_memo"] = 1.5
