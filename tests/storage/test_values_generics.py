@@ -194,8 +194,10 @@ class BadPage(Exception):
 @pytest.mark.parametrize("missing", ["Page", "Member"])
 def test_an_exception_of_an_unloaded_library_may_hold_a_generic_model(missing):
     text = Values().dumps(BadPage(Page[Member]()))
-    text = text.replace(f"{HERE}:", "library:").replace(f"{HERE}/{missing}", f"models/{missing}")
+    text = text.replace(f"{HERE}:", "library:").replace(
+        f"{HERE}/{missing}", f"unloaded_models/{missing}"
+    )
     error = Values().loads(text)
     assert repr(error.args) == "(Page(items=[]),)"
     assert Values().loads(Values().dumps(error)).args[0].__unloaded__.class_name in text
-    assert "models" in unloaded_modules(text)
+    assert "unloaded_models" in unloaded_modules(text)

@@ -50,12 +50,17 @@ reported.
 
 
 def note(defect: BaseException, text: str) -> None:
-    """Add a note to an exception, unless it already has that note or is frozen."""
+    """Add a note to an exception that is on its way, and may have been raised before."""
     _forget_reported(defect)
-    if text in notes_of(defect):
+    add_note(defect, text)
+
+
+def add_note(error: BaseException, text: str) -> None:
+    """Add a note to an exception, unless it already has that note or is frozen."""
+    if text in notes_of(error):
         return
     try:
-        defect.add_note(text)
+        error.add_note(text)
     except Exception:  # noqa: S110 - a frozen exception refuses notes
         pass
 

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Final, Generic, TypeVar, cast
 
 from effactor._internal.quoting import text_of
 from effactor._internal.shown_errors import notes_of
-from effactor_interpreters.fibers.diagnosis.exception_notes import note
+from effactor_interpreters.fibers.diagnosis.exception_notes import add_note
 from effactor_interpreters.runtime.state.thread_turn import (
     OPEN_IN_ON_STARTED,
     SQLITE_IN_WRONG_THREAD,
@@ -86,7 +86,7 @@ class PlainTestThread:
         if self._pool.calls:
             self._pump(lambda: not self._pool.calls)
         if isinstance(outcome.error, Exception) and _may_be_about_test_thread(outcome.error):
-            note(outcome.error, _OWN_THREAD)
+            add_note(outcome.error, _OWN_THREAD)
         if outcome.error is not None:
             raise outcome.error
         return cast("T", outcome.value)  # no error was raised, so `value` is set

@@ -22,7 +22,7 @@ from contextlib import suppress
 from inspect import isawaitable
 from typing import TYPE_CHECKING, Final
 
-from effactor_interpreters.fibers.diagnosis.exception_notes import note
+from effactor_interpreters.fibers.diagnosis.exception_notes import add_note
 from effactor_interpreters.simulation.drivers.installation import patch_drivers
 from effactor_interpreters.simulation.drivers.pools import with_own_pools
 from effactor_interpreters.simulation.sandbox.guard import current_campaign, outside_simulation
@@ -111,7 +111,7 @@ def call_reset(reset: Callable[[], object]) -> None:
                 with asyncio.Runner(loop_factory=asyncio.SelectorEventLoop) as runner:
                     runner.run(with_own_pools(result))
         except Exception as error:
-            note(error, "reset raised this before a run, outside of the simulation")
+            add_note(error, "reset raised this before a run, outside of the simulation")
             raise
 
 

@@ -32,7 +32,7 @@ from effactor_interpreters.durable.interpreter import observe
 from effactor_interpreters.durable.machine.held_exceptions import RunRaised
 from effactor_interpreters.durable.performing.run_steps import ReservedSignal
 from effactor_interpreters.durable.sql.engine import SqlEngine
-from effactor_interpreters.fibers.diagnosis.exception_notes import note
+from effactor_interpreters.fibers.diagnosis.exception_notes import add_note
 from effactor_interpreters.runtime.persistence.stores import stores_of
 from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
 from effactor_interpreters.runtime.system.current_system import enter_system
@@ -202,7 +202,7 @@ class Execution:
             raise world.connections.server_error.with_traceback(None)
         if self.error is not None:
             for remark in server_setup.remarks(world):
-                note(self.error, remark)
+                add_note(self.error, remark)
         return run
 
     def _scenario(self, sim: Simulation) -> NoReturn:
@@ -406,7 +406,7 @@ class Execution:
             outcome = exits_of_rounds[ended]
             if subject.check is None and isinstance(outcome, Died):
                 if ended.run != RUN:
-                    note(outcome.defect, f"It has ended {ended.describe()}.")
+                    add_note(outcome.defect, f"It has ended {ended.describe()}.")
                 raise outcome.defect
         await subject.verify(exits[RUN] if subject.client is None else exits, system)
 
