@@ -143,3 +143,31 @@ def test_only_a_def_handler_passes_the_callback_of_an_earlier_one(
         await stage.ref.tell(message)
 
     assert orders(send) == {"callback next", *passing}
+
+
+@pytest.mark.parametrize("order", ["any", "asyncio"])
+def test_a_ready_task_can_send_before_the_message_of_a_thread_reaches_the_loop(order):
+    histories = set()
+
+    async def scenario(sim):
+        history = []
+
+        class Listener(Actor[str]):
+            def on_receive(self, message):
+                history.append(f"got {message}")
+
+        def send_from_thread():
+            ref.tell_threadsafe("thread")
+            history.append("the thread has sent")
+
+        ref = await sim.system.spawn(Listener)
+        sending = asyncio.get_running_loop().run_in_executor(None, send_from_thread)
+        await asyncio.sleep(0)
+        history.append("the task sends")
+        await ref.tell("task")
+        await sending
+        await asyncio.sleep(1)
+        histories.add(tuple(history))
+
+    assert explore(scenario, order=order, strategy="exhaustive").ok
+    assert ("the thread has sent", "the task sends", "got task", "got thread") in histories

@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 
 Request = Literal["start", "start as child", "signal", "look"]
 
-_MOST_RUNS: Final = 6000
+_MOST_RUNS: Final = 20_000  # a busy server has given answers that took nearly 8,000 runs
 
 _opened: list[Durable] = []
 

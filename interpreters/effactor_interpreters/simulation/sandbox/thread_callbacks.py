@@ -9,7 +9,8 @@ events that *need no loop*. `WakeUps.merge_with` offers those.
 
 Invariants:
 
-* Without a waiting callback of a thread, nothing here changes the order of events.
+* A thread's message also waits behind the ready tasks, whose messages may therefore come first.
+* Without such a task, or a waiting callback of a thread, nothing here changes the order of events.
 * What threads hand to the loop through `World.from_thread` keeps its order.
 """
 
@@ -28,6 +29,7 @@ from effactor_interpreters.simulation.internals.asyncio_internals import callbac
 
 if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.cell import Cell
+    from effactor_interpreters.simulation.events.wake_ups import WakeUp
     from effactor_interpreters.simulation.internals.handles import SimulatedHandle
 
 
@@ -52,11 +54,15 @@ class ThreadCallbacks:
     def discard(self, handle: SimulatedHandle) -> None:
         self._waiting = [each for each in self._waiting if each is not handle]
 
-    def try_add_behind(self, handle: SimulatedHandle) -> bool:
-        """Record a call of `World.from_thread`, and return True, if it must wait for callbacks."""
+    def try_add_behind(self, handle: SimulatedHandle, ready: list[WakeUp]) -> bool:
+        """Record a call of `World.from_thread`, and return True, if it must wait for the loop.
+
+        *ready* has the tasks and callbacks that a real loop would run first.
+        """
         waiting = self.waiting()
         is_behind_event = any(each.may_be_passed or each.keeps_order for each in waiting)
-        if not (is_behind_event or (waiting and is_message(handle.function))):
+        is_behind_work = bool(waiting) or _must_wait_for(ready, handle.function)
+        if not (is_behind_event or (is_behind_work and is_message(handle.function))):
             return False
         handle.keeps_order = True
         handle.needs_no_loop = could_skip_loop(handle.function)
@@ -86,6 +92,11 @@ class ThreadCallbacks:
 
     def _may_pass(self) -> bool:
         return bool(self._waiting) and any(each.may_be_passed for each in self.waiting())
+
+
+def _must_wait_for(ready: list[WakeUp], send: object) -> bool:
+    """Return whether to queue *send* behind *ready*. If it can skip the loop, it must pass them."""
+    return bool(ready) and (all(each.can_wait for each in ready) or not could_skip_loop(send))
 
 
 def _is_for_thread(reply: object) -> bool:
