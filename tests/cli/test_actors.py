@@ -74,6 +74,7 @@ def test_list_has_the_kinds_and_pages_through_the_ids_of_one(
     assert "did you mean 'diary'?" in shell.effactor("actors", "list", store, "diry").err
 
 
+@pytest.mark.thorough
 def test_the_holder_is_shown_also_of_an_actor_in_its_first_handler(
     shell: Shell, store: str
 ) -> None:
@@ -116,6 +117,7 @@ def test_held_finds_an_actor_that_hides_behind_many_rows_without_a_state(
     assert re.fullmatch(r"c +held by 7@h, whose lease expired .* ago; no state yet\n", held)
 
 
+@pytest.mark.thorough
 def test_show_has_the_whole_state_and_the_timers_but_no_hidden_field(
     shell: Shell, store: str
 ) -> None:
@@ -141,6 +143,7 @@ def test_show_has_the_whole_state_and_the_timers_but_no_hidden_field(
     assert "hunter2" not in text + json.dumps(actor)
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     ("payer", "receiver"),
     [
@@ -289,6 +292,7 @@ def till(shell: Shell, store: str) -> Shell:
     return shell
 
 
+@pytest.mark.thorough
 def test_run_changes_stored_actors_with_the_renames_and_the_codec(till: Shell, store: str) -> None:
     change(store, "UPDATE effactor_actors SET state = replace(state, 'Drawer', 'OldDrawer')")
     command = ("run", "till:add", "--store", store)

@@ -34,6 +34,7 @@ def send(shell: Shell, call: str = "sample_rounds:sync()") -> Said:
     return runs(shell, "signal", "r", "wanted", '"ok"', "--start", call)
 
 
+@pytest.mark.thorough
 def test_start_begins_rounds_with_literal_arguments_in_a_service_of_any_name(shell: Shell) -> None:
     work("ok")
     assert send(shell, 'sample_rounds:sync("a:(b")').status == 0
@@ -68,6 +69,7 @@ def test_a_wrong_call_runs_nothing_and_stores_nothing(shell: Shell, call: str, w
     assert runs(shell, "result", "r").err == "round 1\n"
 
 
+@pytest.mark.thorough
 def test_the_commands_tell_of_rounds_and_of_a_missing_worker(shell: Shell) -> None:
     work("offline", "expired", "ok")
     assert runs(shell, "result", "r").out == "'r'\n"

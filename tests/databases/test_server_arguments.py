@@ -97,6 +97,7 @@ def test_reset_runs_before_each_run_and_outside_of_it(*, is_async: bool) -> None
     assert calls == ["real", "run"] * 7, "three warm up, and explore repeats its first schedule"
 
 
+@pytest.mark.thorough
 def test_with_reset_a_cache_that_fills_once_is_in_no_run_that_counts() -> None:
     cache: list[None] = []
 
@@ -180,6 +181,7 @@ def test_with_reset_a_test_that_does_something_else_each_time_is_noticed(differs
     assert "pass reset=" not in failure.error.likely
 
 
+@pytest.mark.thorough
 def test_a_token_replays_later_although_sleeps_depend_on_the_time_of_day(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

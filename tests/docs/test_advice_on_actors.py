@@ -108,6 +108,7 @@ def test_only_an_ask_keeps_the_order_between_replicas(
     assert explore(scenario, schedules=30).ok == keeps_order
 
 
+@pytest.mark.thorough
 def test_a_timer_outlives_the_replica_that_has_set_it(devices: Any) -> None:
     device, open_system = devices.Device, devices.open_system
 

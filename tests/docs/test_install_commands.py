@@ -62,6 +62,7 @@ def test_no_text_installs_effactor_by_name() -> None:
     assert {path: commands for path, commands in found.items() if commands} == {}
 
 
+@pytest.mark.thorough
 def test_only_the_readme_and_the_page_on_installing_have_commands_that_install_effactor() -> None:
     pages = {
         path

@@ -170,6 +170,7 @@ async def cancel(durable: Durable, run: str) -> None:
         await durable.result(run)
 
 
+@pytest.mark.thorough
 async def test_pruning_deletes_all_of_a_cancelled_run_but_leaves_its_actors(
     databases: Databases,
 ) -> None:

@@ -73,6 +73,7 @@ def test_a_branch_is_labeled_with_its_place_and_the_limit() -> None:
     assert "\n    and traverse, 3 of 3, 2 at a time\n        p1-)p2: 3\n    end\n" in diagram
 
 
+@pytest.mark.thorough
 def test_a_diagram_that_is_cut_ends_its_blocks() -> None:
     words = outline(zip_(traverse(range(2000), tell), tell(0))).split()
     assert "1999" not in words

@@ -415,6 +415,7 @@ async def test_a_large_buffer_may_be_changed_after_it_was_sent_from_a_host(
 # ------------------------------------------------------------ agents
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(("chief", "helper"), [(Chief, FarShout), (FarChief, Shout)])
 def test_an_agent_has_the_same_events_as_at_home(engine: Any, chief: Any, helper: Any) -> None:
     async def events(system: ActorSystem, agent: Any, other: Any) -> list[Any]:
@@ -448,6 +449,7 @@ async def test_a_placed_agent_has_its_card_and_continues_after_a_failed_task(
 # ------------------------------------------------------------ what is refused
 
 
+@pytest.mark.thorough
 @on_hosts
 async def test_what_cannot_travel_fails_only_its_message(system: ActorSystem) -> None:
     ref, _ = await placed(system)

@@ -24,6 +24,7 @@ class Payer(Actor, persistent="payer"):
         return total
 
 
+@pytest.mark.thorough
 @on_hosts
 async def test_a_repeated_handler_on_a_host_asks_with_the_same_ids(system: ActorSystem) -> None:
     counter = await system.spawn(Counter, "counter")

@@ -97,6 +97,7 @@ def test_a_synchronous_program_uses_actors_and_programs() -> None:
     assert application() == 7
 
 
+@pytest.mark.thorough
 def test_so_does_a_simulated_thread() -> None:
     async def scenario() -> None:
         assert await asyncio.to_thread(application) == 7

@@ -183,6 +183,7 @@ async def test_many_actors_of_a_class_are_one_series_which_needs_no_turn_of_the_
     assert list(meters.points("handler.duration")) == ["s Worker Work replied"]
 
 
+@pytest.mark.thorough
 async def test_systems_share_a_provider_and_nothing_is_left_of_one_that_has_ended(
     meters: Meters,
 ) -> None:

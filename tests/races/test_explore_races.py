@@ -118,6 +118,7 @@ async def look() -> None:
     await asyncio.sleep(0)
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     "operations",
     [(buy(), buy()), (buy, buy), (look, buy(), buy())],
@@ -142,6 +143,7 @@ def test_there_is_no_verdict_without_a_result_or_a_state(operation: Any) -> None
     assert race_on_stock(operation, operation, schedules=5).ok
 
 
+@pytest.mark.thorough
 def test_an_error_is_found_without_a_result_or_a_state() -> None:
     inside: list[str] = []
 

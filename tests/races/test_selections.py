@@ -91,6 +91,7 @@ def test_a_command_that_leaves_tests_out_is_a_selection(
     assert selects(project, command, setting)
 
 
+@pytest.mark.thorough
 def test_the_tests_that_have_failed_are_a_selection(project: pytest.Pytester) -> None:
     project.makeini("[pytest]\nmarkers = slow")
     project.inline_run()

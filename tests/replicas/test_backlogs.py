@@ -326,6 +326,7 @@ def test_receivers_with_long_queues_make_way_for_the_backlog_of_another() -> Non
     in_virtual_time(scenario)
 
 
+@pytest.mark.thorough
 def test_a_burst_for_a_broker_in_memory_stays_with_the_subscribers_of_its_process() -> None:
     async def scenario() -> None:
         news = topic("news", int)

@@ -362,6 +362,7 @@ async def test_the_system_of_a_test_can_have_the_broker(sim: Simulation) -> None
     assert await take(loop, 1) == [1]
 
 
+@pytest.mark.thorough
 @pytest.mark.explore(schedules=10)
 async def test_a_paused_system_stops_nobody_and_catches_up(sim: Simulation) -> None:
     async with systems(2, URL, store=URL) as (first, second):
@@ -375,6 +376,7 @@ async def test_a_paused_system_stops_nobody_and_catches_up(sim: Simulation) -> N
         assert await reading == [1, 2]
 
 
+@pytest.mark.thorough
 @pytest.mark.explore(schedules=10)
 async def test_a_kill_ends_the_loops_and_publishes_of_its_clients(sim: Simulation) -> None:
     async with systems(2, URL, store=URL) as (first, second):

@@ -83,6 +83,7 @@ async def test_it_waits_for_a_handler_on_another_replica(
     assert await first.ask(ADA, read) == []
 
 
+@pytest.mark.thorough
 @on_each_store
 async def test_it_waits_for_earlier_tells_to_and_from_the_actor(
     first: ActorSystem, second: ActorSystem
@@ -149,6 +150,7 @@ async def test_a_deletion_that_has_lost_its_lease_deletes_nothing() -> None:
         assert await system.ask(ADA, read) == ["kept"]
 
 
+@pytest.mark.thorough
 @simulated
 async def test_a_late_delivery_of_a_deleted_actor_does_not_remove_its_new_timer() -> None:
     async with replicas(1) as [system]:

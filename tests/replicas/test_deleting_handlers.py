@@ -70,6 +70,7 @@ def delete(diary: Diary) -> list[str]:
 # ---------------------------------------------------------------- the state
 
 
+@pytest.mark.thorough
 @on_each_store
 async def test_each_copy_begins_anew_after_a_deletion(
     first: ActorSystem, second: ActorSystem
@@ -389,6 +390,7 @@ async def test_the_tick_that_deletes_its_actor_is_the_last(monkeypatch: pytest.M
 # ---------------------------------------------------------------- tells, replies and pruning
 
 
+@pytest.mark.thorough
 @on_each_store
 async def test_tells_keep_their_order_across_deletions_and_the_row_goes_after_them(
     first: ActorSystem, second: ActorSystem
@@ -415,6 +417,7 @@ async def test_tells_keep_their_order_across_deletions_and_the_row_goes_after_th
     assert await first.ask(ADA, "new") == ["new"]
 
 
+@pytest.mark.thorough
 @on_each_store
 async def test_the_tells_of_an_actor_whose_versions_begin_again_are_no_repetitions(
     first: ActorSystem, second: ActorSystem

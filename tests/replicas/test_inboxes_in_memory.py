@@ -6,6 +6,7 @@ import asyncio
 from typing import Any
 from unittest import mock
 
+import pytest
 from lease_rows import query
 from replicas.copies import ADA, SERVER, clock, on_each_store, replicas, until_delivered
 from waiting import until
@@ -55,6 +56,7 @@ def in_simulator(scenario: Any) -> None:
         raise run.error
 
 
+@pytest.mark.thorough
 @on_each_store
 async def test_the_messages_reach_the_run_in_order_from_either_process(first, second) -> None:
     job = Job()

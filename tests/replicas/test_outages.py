@@ -238,6 +238,7 @@ def test_a_success_also_resets_the_pauses_of_a_later_page(monkeypatch: pytest.Mo
     in_virtual_time(scenario)
 
 
+@pytest.mark.thorough
 def test_the_pauses_of_a_timer_grow_in_an_outage_too(monkeypatch: pytest.MonkeyPatch) -> None:
     async def scenario() -> None:
         network = new_network()

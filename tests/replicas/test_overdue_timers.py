@@ -49,6 +49,7 @@ async def let_the_outbox_finish(system: ActorSystem) -> None:
     await until_delivered(system)
 
 
+@pytest.mark.thorough
 @on_each_store
 async def test_overdue_timers_come_in_order_and_once_before_messages_that_keep_their_order(
     first: ActorSystem, second: ActorSystem
@@ -63,6 +64,7 @@ async def test_overdue_timers_come_in_order_and_once_before_messages_that_keep_t
     assert "".join(await first.ask(ADA, read)) == "cab123"
 
 
+@pytest.mark.thorough
 @on_each_store
 async def test_only_the_messages_that_were_sent_after_its_time_wait_for_a_timer(
     first: ActorSystem, second: ActorSystem
@@ -122,6 +124,7 @@ async def test_a_message_cannot_cancel_a_timer_that_has_waited_behind_another() 
         assert await system.ask(ADA, read) == ["slow", "a", "b", "c"]
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(("days_ago", "lines"), [(10, ["paid", "end"]), (8, ["end", "paid"])])
 @simulated
 async def test_a_stored_tell_waits_only_for_the_timers_that_were_due_when_it_was_stored(

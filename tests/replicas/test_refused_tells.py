@@ -52,6 +52,7 @@ async def check_that_a_retry_runs_the_handler(system: ActorSystem, lines: list[s
     assert await system.ask(BOB, read) == [*lines, "deposit"]
 
 
+@pytest.mark.thorough
 @on_each_store
 async def test_a_refused_tell_is_set_aside_at_once(first: ActorSystem, second: ActorSystem) -> None:
     async def pay(_diary: Diary) -> None:
@@ -63,6 +64,7 @@ async def test_a_refused_tell_is_set_aside_at_once(first: ActorSystem, second: A
     await check_that_a_retry_runs_the_handler(second, ["later"])
 
 
+@pytest.mark.thorough
 @on_each_store
 async def test_so_is_a_single_timer(first: ActorSystem, second: ActorSystem) -> None:
     freeze()

@@ -95,6 +95,7 @@ async def test_a_process_without_the_broker_leaves_the_message_to_one_that_has_i
             await until_delivered(worker)
 
 
+@pytest.mark.thorough
 @simulated
 async def test_a_stored_topic_keeps_its_partitions_and_none_still_deletes_a_key() -> None:
     prices: Topic[int | None] = topic("prices", int | None, partitions=3, compact=True)
@@ -214,6 +215,7 @@ async def test_the_outbox_keeps_no_topic_in_memory(tmp_path: Path) -> None:
         assert [codec() for codec in codecs] == [None]
 
 
+@pytest.mark.thorough
 @simulated
 async def test_a_stored_broadcast_that_is_too_large_is_set_aside_and_the_next_arrives(
     monkeypatch: pytest.MonkeyPatch,

@@ -75,6 +75,7 @@ async def make_timers_due(system: ActorSystem) -> None:
     store_of(system).database.hints.wake_all()
 
 
+@pytest.mark.thorough
 @on_each_store
 async def test_a_timer_is_replaced_or_cancelled_from_another_replica(
     first: ActorSystem, second: ActorSystem
@@ -155,6 +156,7 @@ class SlowCount(Message[int]):
         return len(diary.lines)
 
 
+@pytest.mark.thorough
 @with_simulation
 async def test_a_timer_that_is_cancelled_after_its_handler_lost_the_lease_needs_no_reply(
     sim: Simulation, caplog: pytest.LogCaptureFixture
@@ -343,6 +345,7 @@ def test_a_failing_tick_is_retried_each_minute_for_ever(monkeypatch: pytest.Monk
     despite_failures(scenario)
 
 
+@pytest.mark.thorough
 def test_a_failing_single_timer_is_set_aside_until_an_operator_retries_it(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
@@ -588,6 +591,7 @@ def test_a_failing_timer_lets_the_later_timers_of_its_actor_pass(
     assert "diary/ada has failed to handle its timer 'job', and will retry" in caplog.text
 
 
+@pytest.mark.thorough
 @on_each_store
 async def test_a_timer_that_a_dead_process_has_claimed_rings_before_the_later_ones(
     first: ActorSystem, second: ActorSystem
@@ -653,6 +657,7 @@ async def test_a_timer_that_holds_up_the_others_is_reported(
     assert "diary/ada has not finished its timer end after 0 s" in caplog.text
 
 
+@pytest.mark.thorough
 @simulated
 async def test_a_timer_whose_actor_stops_just_after_the_claim_stays_ahead_of_the_later_ones(
     monkeypatch: pytest.MonkeyPatch,

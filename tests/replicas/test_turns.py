@@ -102,6 +102,7 @@ async def test_a_graceful_shutdown_waits_for_the_turn_of_its_messages(
     assert await first.ask(ADA, read) == ["slow", "last"]
 
 
+@pytest.mark.thorough
 @on_each_store
 async def test_an_ask_that_is_given_up_while_it_waits_is_not_handled(
     first: ActorSystem, second: ActorSystem

@@ -451,6 +451,7 @@ def count_once() -> Do[Any, Any]:
     return (yield from free_ask(virtual(Counter, "a"), 1))
 
 
+@pytest.mark.thorough
 async def test_no_feature_gives_the_system_an_attribute(tmp_path: Path) -> None:
     pytest.importorskip("opentelemetry")
     system = ActorSystem(store=tmp_path / "actors.db", dispatchers={"io": 1})

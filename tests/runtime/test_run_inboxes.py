@@ -220,6 +220,7 @@ def test_a_forgotten_yield_from_is_named(name) -> None:
         getattr(free_inbox(str), name)
 
 
+@pytest.mark.thorough
 def test_the_simulator_tries_both_orders_of_two_senders() -> None:
     def scenario(sim):
         senders = [sim.spawn(Now, name) for name in "ab"]

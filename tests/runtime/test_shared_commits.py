@@ -137,6 +137,7 @@ async def let_all_run() -> None:
 # ---------------------------------------------------------------- one commit
 
 
+@pytest.mark.thorough
 async def test_waiting_messages_share_one_commit_and_no_reply_leaves_before_it(
     system: ActorSystem, tmp_path: Path
 ) -> None:
@@ -304,6 +305,7 @@ async def test_a_deletion_whose_commit_fails_deletes_nothing(
     assert await outcomes(desk.ask(Add("x", delete), "b")) == [StoreFailed, "ab"]
 
 
+@pytest.mark.thorough
 async def test_the_messages_of_a_failed_commit_stay_in_order_if_one_of_them_now_deletes(
     system: ActorSystem, tmp_path: Path
 ) -> None:

@@ -244,6 +244,7 @@ class Flushes(Log):
         self.lines.clear()
 
 
+@pytest.mark.thorough
 def test_the_final_stop_adds_no_orders_and_leaves_no_trace() -> None:
     def scenario_with(actor: type[Log]) -> Callable[[Simulation], None]:
         def scenario(sim: Simulation) -> None:

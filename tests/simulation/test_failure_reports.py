@@ -214,6 +214,7 @@ def test_a_race_of_two_branches_names_them() -> None:
     )
 
 
+@pytest.mark.thorough
 def test_a_race_of_messages_is_drawn_without_the_tasks_that_only_wait_for_it() -> None:
     async def scenario(sim: Simulation) -> None:
         counter = await sim.system.spawn(Counter, "counter")

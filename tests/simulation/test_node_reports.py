@@ -479,6 +479,7 @@ def test_what_other_nodes_do_during_a_pause_is_not_folded_away() -> None:
         assert run.injected == {"pause": 1}
 
 
+@pytest.mark.thorough
 def test_no_order_is_unusual_just_because_the_tasks_of_a_paused_node_wait() -> None:
     class Busy(Beacon):
         async def beat(self) -> None:

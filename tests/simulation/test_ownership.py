@@ -443,6 +443,7 @@ def test_the_report_of_a_hang_names_the_work_that_a_crash_has_ended() -> None:
     assert "start it in the test" in report
 
 
+@pytest.mark.thorough
 @ORDERS
 @pytest.mark.parametrize("kind", ["crash", "pause"])
 def test_a_search_stops_the_heartbeat_of_a_task_and_its_token_replays(

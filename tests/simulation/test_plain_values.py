@@ -6,6 +6,7 @@ import asyncio
 from dataclasses import replace
 
 import msgspec
+import pytest
 
 from effactor.interpreters import explore, replay, simulate
 from effactor.traces import Trace, TraceRecord
@@ -25,6 +26,7 @@ async def two_threads(_sim: object) -> None:
     assert order == [1, 2]
 
 
+@pytest.mark.thorough
 def test_a_report_shows_a_field_that_the_user_has_replaced() -> None:
     failure = explore(two_threads).failure
     assert failure is not None
@@ -32,6 +34,7 @@ def test_a_report_shows_a_field_that_the_user_has_replaced() -> None:
     assert "redacted" in changed.explain()
 
 
+@pytest.mark.thorough
 def test_a_failure_and_its_run_have_plain_strings() -> None:
     failure = explore(two_threads).failure
     assert failure is not None

@@ -77,6 +77,7 @@ def test_the_default_order_ends_each_starvation_long_before_max_steps() -> None:
     assert not run.recorded.left_out
 
 
+@pytest.mark.thorough
 def test_a_chooser_can_hold_a_workflow_back_until_max_steps_and_no_longer() -> None:
     def never_the_setter(_position: int, options: Sequence[SimulatedEvent]) -> int:
         return next(index for index, event in enumerate(options) if "setter" not in event.source)
@@ -86,6 +87,7 @@ def test_a_chooser_can_hold_a_workflow_back_until_max_steps_and_no_longer() -> N
     assert run.steps > 2000
 
 
+@pytest.mark.thorough
 def test_the_workflows_of_a_large_test_still_run_one_after_the_other_by_default() -> None:
     def scenario(sim: Simulation) -> None:
         flag = sim.spawn(Flag)
@@ -170,6 +172,7 @@ def test_tasks_that_retry_in_lockstep_are_a_livelock(backoff: float) -> None:
 # ------------------------------------------------------------ time
 
 
+@pytest.mark.thorough
 def test_sleeps_end_beside_a_poller_whose_own_timeouts_do_not_expire() -> None:
     def scenario(sim: Simulation) -> None:
         flag = sim.spawn(Flag)

@@ -317,6 +317,7 @@ class Counter(Actor[Any]):
         self.count = count
 
 
+@pytest.mark.thorough
 def test_the_lines_of_retried_asks_are_those_of_the_workflow() -> None:
     @program
     def increment(counter: Any) -> Do[None, Any]:

@@ -58,6 +58,7 @@ def allow_steps(monkeypatch: pytest.MonkeyPatch, steps: int) -> None:
     monkeypatch.setattr(budget, "FEWEST_STEPS", steps)
 
 
+@pytest.mark.thorough
 def test_a_small_test_has_a_full_report_and_its_budget_reads_no_clock(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
@@ -123,6 +124,7 @@ def test_no_rerun_begins_after_the_time_limit(hours: int, monkeypatch: pytest.Mo
     assert len(runs) <= failure._details.schedule + 1 + hours  # the first schedule runs twice
 
 
+@pytest.mark.thorough
 def test_a_time_limit_replaces_the_budget_of_steps(monkeypatch: pytest.MonkeyPatch) -> None:
     allow_steps(monkeypatch, 0)
     assert not failure_of(lost_update, time_limit=3600).is_cut_short
@@ -148,6 +150,7 @@ def test_a_stage_gets_only_its_share_of_the_time(monkeypatch: pytest.MonkeyPatch
     assert not shared.is_spent
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("stage", ["find_racers", "statement_cause"])
 def test_a_saved_token_has_a_report_if_the_budget_ends_in_a_stage(
     stage: str, monkeypatch: pytest.MonkeyPatch

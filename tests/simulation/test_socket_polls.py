@@ -137,6 +137,7 @@ def test_others_run_while_a_thread_selects_a_socket_that_is_always_writable() ->
     assert simulate(scenario).ok
 
 
+@pytest.mark.thorough
 def test_a_single_poll_may_or_may_not_find_the_reply() -> None:
     results: set[bool] = set()
 
@@ -154,6 +155,7 @@ def test_a_single_poll_may_or_may_not_find_the_reply() -> None:
     assert results == {False, True}
 
 
+@pytest.mark.thorough
 def test_a_check_of_the_connection_before_each_request_takes_no_time() -> None:
     def ask_often() -> None:
         client, server = socket.socketpair()

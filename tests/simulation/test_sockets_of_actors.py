@@ -89,6 +89,7 @@ async def write_until_reset(writer: asyncio.StreamWriter) -> None:
 SERVERS = pytest.mark.parametrize("kind", ["asyncio", "tls", "threads"])
 
 
+@pytest.mark.thorough
 @ORDERS
 @SERVERS
 def test_a_crash_ends_the_stream_and_frees_the_port(kind: str, order: Order) -> None:

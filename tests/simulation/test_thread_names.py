@@ -49,6 +49,7 @@ def ever_new_names() -> Callable[[], str]:
     return lambda: f"worker-{next(numbers)}"
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     ("names", "first", "second"),
     [

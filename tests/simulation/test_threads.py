@@ -281,6 +281,7 @@ def test_a_wait_in_c_does_not_hang(monkeypatch: pytest.MonkeyPatch, *, is_swallo
     os.close(reading)
 
 
+@pytest.mark.thorough
 def test_a_process_pool_is_refused() -> None:
     with ProcessPoolExecutor(1) as pool:
 

@@ -157,6 +157,7 @@ LEAVING: Final = [
 _MEMORY, _SIMULATED, _KAFKA = (broker.values[0] for broker in brokers("kafka"))
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     ("deploy", "functions"),
     [

@@ -65,6 +65,7 @@ def test_a_long_analysis_shows_its_progress(
     assert all(re.search(r"still analyzing, after \d+ reruns? in \d+ s", x) for x in lines[2:])
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("is_expected", [False, True])
 def test_hypothesis_announces_a_failing_example_before_it_shrinks(
     monkeypatch: pytest.MonkeyPatch, is_expected: bool

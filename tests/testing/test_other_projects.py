@@ -111,6 +111,7 @@ def is_real():
 """
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("declaration", ["explore: by hand", "explore", "explore(area): by hand"])
 @pytest.mark.parametrize("place", ["ini", "conftest"])
 def test_a_project_keeps_its_own_mark_explore(
@@ -199,6 +200,7 @@ def test_the_fixture_sim_of_another_plugin_wins(
     run(*plugins).assert_outcomes(passed=1)
 
 
+@pytest.mark.thorough
 def test_a_function_sim_of_another_plugin_does_not_displace_our_fixture(
     run: Run, pytester: pytest.Pytester
 ) -> None:

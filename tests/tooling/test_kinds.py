@@ -161,6 +161,7 @@ def test_second(kafka_server):
 """
 
 
+@pytest.mark.thorough
 def test_a_busy_server_starts_once_and_stops_after_its_tests(pytester: pytest.Pytester) -> None:
     # This is how xdist tells its workers to group.
     pytester.makeconftest(

@@ -197,6 +197,7 @@ class StubbedGate:
         return re.findall(r"(?m)^(?!venv --)\S+(?: TARGET=\S+| PART=\w+(?: [a-z]+)*)?", calls)
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("parts", TARGETS_OF_PARTS)
 def test_a_part_makes_its_targets_and_no_others(parts: str, tmp_path: Path) -> None:
     gate = StubbedGate(tmp_path)
@@ -227,6 +228,7 @@ def first_line(gate: StubbedGate, arguments: str) -> str:
     return gate.run(arguments).stdout.partition("\n")[0]
 
 
+@pytest.mark.thorough
 def test_without_a_change_nothing_runs(cloned: StubbedGate) -> None:
     assert first_line(cloned, "--changed") == "nothing has changed"
     assert cloned.targets() == []
@@ -263,6 +265,7 @@ def test_a_later_commit_of_the_upstream_is_no_change(cloned: StubbedGate) -> Non
     assert first_line(cloned, "--changed") == "nothing has changed"
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("arguments", ["--changed", "--changed mian"])
 def test_without_a_commit_to_compare_with_the_gate_asks_for_one(
     cloned: StubbedGate, arguments: str

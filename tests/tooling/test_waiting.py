@@ -16,6 +16,7 @@ async def test_until_raises_after_its_time(world: World) -> None:
         await until(is_true, seconds=1)
 
 
+@pytest.mark.thorough
 @in_one_world
 async def test_eventually_shows_what_it_has_found(world: World) -> None:
     with pytest.raises(AssertionError, match="found 1, expected 2"):

@@ -214,6 +214,7 @@ def test_other_values_have_other_texts(left: Any, right: Any) -> None:
         assert canonical(left) != canonical(right)
 
 
+@pytest.mark.thorough
 @given(plain)
 def test_a_text_is_a_line_of_ascii(value: Any) -> None:
     text = canonical(value)

@@ -443,6 +443,7 @@ async def test_a_loop_of_timeouts_that_never_waits_starves_no_other_branch() -> 
     assert has_seen_flag
 
 
+@pytest.mark.thorough
 @simulated
 async def test_a_thousand_timeouts_in_a_row_do_not_change_the_winner_of_a_race() -> None:
     first: Program[Any, Any] = pure("first")

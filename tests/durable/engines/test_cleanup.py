@@ -205,6 +205,7 @@ def close_quietly() -> Do[None, Any]:
         yield from NEVER.timeout(0.1)
 
 
+@pytest.mark.thorough
 @on_each_engine
 async def test_code_inside_of_a_cleanup_catches_its_errors(engine: Engine) -> None:
     reset(refund=ALWAYS)
@@ -323,6 +324,7 @@ async def test_a_run_is_stuck_before_a_sibling_of_the_failed_refund_is_cancelled
             assert sorted(calls_of(run)) == ["refund", "refund", "release"]
 
 
+@pytest.mark.thorough
 @on_each_engine
 async def test_a_cleanup_is_stuck_during_a_cancellation_too(engine: Engine) -> None:
     reset(refund=ALWAYS)
@@ -428,6 +430,7 @@ def through_a_child() -> Do[Any, Any]:
     return (yield from free_run_child(refund_in_rounds(1)))
 
 
+@pytest.mark.thorough
 @on_each_engine
 async def test_a_child_run_that_a_cleanup_starts_is_a_cleanup(engine: Engine) -> None:
     reset(charge=ALWAYS, refund=ALWAYS)
@@ -661,6 +664,7 @@ def refund_or_alert() -> Do[None, Any]:
             yield from fail(error)
 
 
+@pytest.mark.thorough
 @on_each_engine
 async def test_resume_does_not_repeat_the_alert_in_place_of_the_refund(engine: Engine) -> None:
     reset(refund=1)
@@ -938,6 +942,7 @@ CAUGHT_BUGS: Final[Bodies] = {
 }
 
 
+@pytest.mark.thorough
 @on_each_engine
 async def test_a_cleanup_that_a_caught_bug_has_started_finishes_after_the_fix(
     engine: Engine,
@@ -1042,6 +1047,7 @@ async def test_a_stored_bug_in_a_timeout_is_not_overtaken_by_another_branch(engi
     assert "its code has raised" in await fix_two_branches(engine, caught, BUGGY_AT_ONCE.timeout(5))
 
 
+@pytest.mark.thorough
 @on("simulated")
 async def test_a_stored_bug_before_a_failure_in_a_timeout_is_not_overtaken(engine: Engine) -> None:
     reason = await fix_two_branches(engine, BUG.then(fail("no").timeout(5)), BUGGY_AT_ONCE)
@@ -1110,11 +1116,13 @@ async def deploy_timeouts(engine: Engine, *, is_added: bool, is_fixed: bool) -> 
     assert "skipped" not in provider.calls
 
 
+@pytest.mark.thorough
 @on("simulated")
 async def test_the_cleanup_of_a_caught_bug_survives_a_new_timeout(engine: Engine) -> None:
     await deploy_timeouts(engine, is_added=True, is_fixed=False)
 
 
+@pytest.mark.thorough
 @on("simulated")
 async def test_the_cleanup_of_a_caught_bug_survives_the_removal_of_a_timeout(
     engine: Engine,
@@ -1122,6 +1130,7 @@ async def test_the_cleanup_of_a_caught_bug_survives_the_removal_of_a_timeout(
     await deploy_timeouts(engine, is_added=False, is_fixed=False)
 
 
+@pytest.mark.thorough
 @on("simulated")
 async def test_the_cleanup_of_a_caught_bug_survives_a_fix_with_a_new_timeout(
     engine: Engine,
@@ -1129,6 +1138,7 @@ async def test_the_cleanup_of_a_caught_bug_survives_a_fix_with_a_new_timeout(
     await deploy_timeouts(engine, is_added=True, is_fixed=True)
 
 
+@pytest.mark.thorough
 @on("simulated")
 async def test_the_cleanup_of_a_caught_bug_survives_a_fix_that_removes_a_timeout(
     engine: Engine,
@@ -1152,6 +1162,7 @@ def noting_what_runs(place: str) -> Do[list[str], Any]:
     return notes
 
 
+@pytest.mark.thorough
 @on_each_engine
 async def test_a_new_timeout_skips_no_python_before_a_caught_bug(engine: Engine) -> None:
     places = ["the step", "after the step", "plain Python", "the bug"]
@@ -1305,6 +1316,7 @@ def failing_to_clean_up() -> Do[str]:
     return (yield from CHARGE.ensure(REFUND))
 
 
+@pytest.mark.thorough
 @on_each_engine
 async def test_cancel_says_so_too_if_a_child_is_stuck_in_a_cleanup(engine: Engine) -> None:
     reset(refund=ALWAYS, corrupt=ALWAYS)

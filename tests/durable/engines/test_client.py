@@ -183,6 +183,7 @@ def test_after_an_interrupt_nothing_runs_in_the_callers_thread() -> None:
 # ---------------------------------------------------------------- in simulations
 
 
+@pytest.mark.thorough
 def test_in_a_simulation_it_reaches_the_simulated_runs() -> None:
     client = DurableClient("postgresql://db/runs", [waiting], service=SERVICE)
 

@@ -206,6 +206,7 @@ async def test_the_oldest_message_or_signal_wins_a_race(engine: Engine) -> None:
         assert await go(engine, durable) == ["oldest", "middle", "newest"]
 
 
+@pytest.mark.thorough
 @on_every_engine
 async def test_no_limit_on_unread_signals_holds_a_message_back(engine: Engine) -> None:
     texts = [str(number) for number in range(3 * UNREAD_LIMIT)]
@@ -741,6 +742,7 @@ def busy(journals: int, inboxes: int) -> Do[Any, Any]:
     return (yield from free_wait_for_signal("go"))
 
 
+@pytest.mark.thorough
 @on_every_engine
 async def test_only_the_journal_grows_with_the_inboxes(engine: Engine) -> None:
     async with engine.process(busy, actors=[Desk]) as durable:

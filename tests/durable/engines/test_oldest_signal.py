@@ -54,6 +54,7 @@ async def test_the_oldest_signal_wins_also_after_again(engine: Engine) -> None:
         assert await durable.result(engine.id) == ["escalate", "reject"]
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("kind", RACES)
 @simulated
 async def test_the_oldest_signal_wins_whatever_the_branches_look_like(kind: str) -> None:

@@ -352,6 +352,7 @@ def parent(depth: int) -> Do[None]:
     yield from free_run_child(parent(depth - 1) if depth else payment(), id=f"child {depth}")
 
 
+@pytest.mark.thorough
 @on_every_engine
 async def test_each_cancel_says_that_a_stuck_descendant_blocks_it(engine: Engine) -> None:
     async def is_stuck() -> bool:

@@ -199,6 +199,7 @@ SECOND_STEPS: Final[dict[str, Program[Any, Any]]] = {
 }
 
 
+@pytest.mark.thorough
 @on_each_engine
 async def test_a_retry_with_more_than_a_step_is_refused_before_that_begins(engine: Engine) -> None:
     bodies = {name: body for name, (body, _) in MORE_THAN_A_STEP.items()} | SECOND_STEPS
@@ -577,6 +578,7 @@ async def test_after_log_lines_alone_resume_repeats_the_step(engine: Engine) -> 
     assert provider.attempts == [1, 2]
 
 
+@pytest.mark.thorough
 @on_each_engine
 async def test_after_a_step_resume_is_refused_and_cancel_and_fail_work(engine: Engine) -> None:
     reset(label=3)
@@ -765,6 +767,7 @@ async def test_on_error_runs_after_any_end_but_a_success_and_catches_nothing(
     assert provider.calls == ["charge", "refund", "refund", "refund"]
 
 
+@pytest.mark.thorough
 @on_each_engine
 async def test_on_error_waits_while_a_run_is_stuck_and_terminate_skips_it(engine: Engine) -> None:
     reset(label=4)

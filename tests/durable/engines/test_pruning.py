@@ -325,6 +325,7 @@ def mailbox(mails: list[str]) -> Do[Again | list[str], Any]:
     return mails if mail == "last" else Again(mailbox([*mails, mail]))
 
 
+@pytest.mark.thorough
 @on_engines("simulated", "sqlite", "postgres")
 async def test_a_step_that_is_repeated_after_a_prune_sends_no_second_signal(engine: Engine) -> None:
     async def send() -> None:

@@ -174,6 +174,7 @@ async def rows(system: ActorSystem, sql: str) -> list[Any]:
 # ---------------------------------------------------------------- the asks of a repeated handler
 
 
+@pytest.mark.thorough
 @simulated
 async def test_a_repeated_handler_pays_once_through_its_asks() -> None:
     async with ActorSystem(store="shop.db"):
@@ -327,6 +328,7 @@ async def test_a_step_key_is_refused_when_the_user_repeats_a_failed_id_with_othe
             await ADA.ask(Wallet.pay("step key", 500), options=as_("p"))
 
 
+@pytest.mark.thorough
 @simulated
 async def test_the_outbox_sets_aside_a_tell_and_a_start_with_a_used_id() -> None:
     async def are_set_aside() -> bool:

@@ -664,6 +664,7 @@ def with_library() -> Do[str]:
     return (yield from free_call(call_library).ensure(step("tidy")))
 
 
+@pytest.mark.thorough
 @with_provider
 async def test_a_fix_may_remove_the_class_of_the_exception(engine: Engine) -> None:
     provider.down.add("library")

@@ -134,6 +134,7 @@ async def engine(request: pytest.FixtureRequest, tmp_path: Path) -> Engine:
     return temporal
 
 
+@pytest.mark.thorough
 @pytest.mark.usefixtures("_early_warning")
 async def test_each_engine_warns_once_and_refine_ends_the_replays_and_the_warning(
     engine: Engine, caplog: pytest.LogCaptureFixture, copies: list[int]
@@ -169,6 +170,7 @@ async def test_each_cure_works_inside_each_wrapper(
     assert [text.split()[2] for text in warnings_in(caplog)] == ["'may'", "'june'"]
 
 
+@pytest.mark.thorough
 @pytest.mark.usefixtures("_early_warning")
 async def test_in_a_cleanup_the_warning_names_only_the_cure_that_works_there(
     tmp_path: Path, caplog: pytest.LogCaptureFixture, copies: list[int]

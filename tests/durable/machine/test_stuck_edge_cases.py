@@ -239,6 +239,7 @@ def test_the_usual_try_and_refine_cost_no_replay(monkeypatch: pytest.MonkeyPatch
     run()
 
 
+@pytest.mark.thorough
 @simulated
 async def test_a_copy_knows_all_events_of_a_long_run_also_after_a_replay() -> None:
     provider = Provider()

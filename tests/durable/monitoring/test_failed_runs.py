@@ -262,6 +262,7 @@ async def test_a_prediction_runs_no_cleanup(guarded: Program[Any, Any, Any], kin
     assert len(cleanups) == 1
 
 
+@pytest.mark.thorough
 @simulated
 async def test_neither_a_copy_nor_a_replay_logs_a_lost_error_again() -> None:
     @program

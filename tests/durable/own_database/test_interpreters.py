@@ -208,6 +208,7 @@ def test_each_schedule_of_a_search_begins_without_records(url: str) -> None:
         asyncio.run(bank.close())
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("url", [POSTGRES[0], SQLITE[0]], indirect=True)
 def test_a_retry_after_a_timeout_commits_once(url: str) -> None:
     bank = Bank(url)

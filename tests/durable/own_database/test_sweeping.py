@@ -245,6 +245,7 @@ def test_a_server_of_setup_and_the_pool_of_its_client_survive_the_crash(is_block
     assert verdict.ok, str(verdict)
 
 
+@pytest.mark.thorough
 def test_a_simulated_day_with_uvicorn_is_no_livelock() -> None:
     async def app(_scope: Any, _receive: Any, send: Any) -> None:
         await send({"type": "http.response.start", "status": 204})
@@ -263,6 +264,7 @@ def test_a_simulated_day_with_uvicorn_is_no_livelock() -> None:
     passes(scenario)
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("url", SQLITE[1:], indirect=True)
 def test_a_durable_transaction_outwaits_the_timeout_of_a_busy_pool(shop: Bank) -> None:
     main = as_main(shop.transaction(add)())
@@ -302,6 +304,7 @@ def test_ctrl_c_ends_a_sweep_in_which_uvicorn_runs() -> None:
     assert handlers == [signal.getsignal(signal.SIGTERM)]
 
 
+@pytest.mark.thorough
 def test_a_client_that_dies_before_its_start_is_told_of_connection() -> None:
     main = as_main(free_call(int))
     rows: list[str] = []
@@ -349,6 +352,7 @@ async def kill_the_first_attempt(sim: Simulation, step: Program[Any, Any]) -> No
         await durable.result("r")
 
 
+@pytest.mark.thorough
 @with_each_driver
 def test_a_kill_rolls_back_and_frees_the_locks_of_the_database(shop: Bank) -> None:
     def slowly(session: Session) -> None:
@@ -472,6 +476,7 @@ def test_an_error_that_a_killed_replica_was_yet_to_await_is_no_failure() -> None
     assert verdict.ok, str(verdict)
 
 
+@pytest.mark.thorough
 def test_a_kill_closes_the_sockets_of_the_replica() -> None:
     ends: list[float] = []
 

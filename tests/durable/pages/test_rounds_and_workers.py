@@ -17,6 +17,7 @@ NO_WORKER = "No worker for sync is alive."
 ONE_ROUND = "This ends only the current round."
 
 
+@pytest.mark.thorough
 async def test_the_page_of_a_run_has_its_round_signals_and_failures(where: str) -> None:
     async with process(sync, path=where) as durable, mounted(durable) as web:
         await run_rounds(durable, "r", "offline", "expired")

@@ -326,6 +326,7 @@ async def test_concurrent_loops_may_each_have_another_order() -> None:
     assert sorted(OUTSIDE.paid.values(), key=str) == [10, 11, 20, 21]
 
 
+@pytest.mark.thorough
 @simulated
 async def test_a_step_that_times_out_while_it_is_aborted_is_not_repeated() -> None:
     async def clean_up_slowly() -> None:

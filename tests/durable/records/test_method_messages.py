@@ -73,6 +73,7 @@ async def engine(url: str, tmp_path: Path) -> AsyncIterator[Engine]:
     await replay(url, temporal.ended)
 
 
+@pytest.mark.thorough
 @with_each_message
 @pytest.mark.parametrize("url", SQL, indirect=True)
 async def test_the_next_process_sends_it_from_the_outbox_and_from_a_stored_timer(

@@ -106,6 +106,7 @@ async def states(durable: Durable) -> list[str]:
     return [run.state for run in await durable.runs()]
 
 
+@pytest.mark.thorough
 @simulated
 async def test_a_backlog_waits_in_the_database_and_keeps_the_threads_busy() -> None:
     await enqueue(12)
@@ -150,6 +151,7 @@ async def test_a_postponed_timeout_fires_although_code_without_it_has_run_its_st
         assert (await durable.status("r")).state == "failed"
 
 
+@pytest.mark.thorough
 @simulated
 async def test_a_second_worker_takes_a_part_of_the_backlog() -> None:
     await enqueue(12)
@@ -179,6 +181,7 @@ async def test_the_time_of_a_run_begins_with_its_program_and_is_stored() -> None
         assert abs((await durable.status("r")).started.timestamp() + 3600 - began) < 1
 
 
+@pytest.mark.thorough
 @simulated
 async def test_runs_that_wake_together_use_up_no_timeout() -> None:
     await enqueue(12, after=3600)
@@ -231,6 +234,7 @@ async def test_runs_that_never_leave_the_threads_keep_no_new_run_out() -> None:
         assert await states(durable) == ["running"] * 3 * THREADS + ["succeeded"] * 2
 
 
+@pytest.mark.thorough
 @simulated
 async def test_a_step_that_was_in_line_at_a_deploy_has_its_whole_timeout_afterwards() -> None:
     await enqueue(12, after=1)

@@ -61,6 +61,7 @@ async def test_a_new_signal_waits_for_those_of_its_name_that_are_not_loaded() ->
         assert await durable.result("r") == ["go", *range(MANY + 1)]
 
 
+@pytest.mark.thorough
 @simulated
 async def test_signals_that_are_not_loaded_win_against_a_timeout_that_was_due_later() -> None:
     async with process(receive_in_time) as durable:

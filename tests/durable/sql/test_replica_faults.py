@@ -317,6 +317,7 @@ async def test_a_pause_within_the_lease_only_delays_the_run(sim: Simulation) -> 
     assert steps.seen == ["0 one begins", "29 one ends", "29 two begins", "31 two ends"]
 
 
+@pytest.mark.thorough
 @on_both_servers
 def test_a_replica_that_wakes_too_late_may_finish_its_step_but_stores_and_begins_nothing(
     where: str,

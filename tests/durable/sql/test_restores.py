@@ -195,6 +195,7 @@ async def test_an_unread_signal_lends_its_keys_only_to_the_first_round_that_it_b
     assert repeated() == {"a"}
 
 
+@pytest.mark.thorough
 @simulated
 async def test_a_restored_round_that_receives_another_signal_reuses_its_keys_only_once() -> None:
     await send("misspelled:x")
@@ -264,6 +265,7 @@ def hourly(after: datetime | None, *, catches_up: bool) -> Do[Again]:
     return Again(hourly(None, catches_up=False))
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     ("catches_up", "again"), [(True, {"01", "02", "03"}), (False, {"01"})], ids=["after", "job"]
 )
@@ -436,6 +438,7 @@ async def test_a_periodic_timer_keeps_the_keys_of_a_tick_and_later_ticks_get_new
     assert repeated() == set()
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("message_id", [None, "chosen"])
 @simulated
 async def test_what_an_actor_sends_for_a_step_keeps_its_keys(message_id: str | None) -> None:
@@ -475,6 +478,7 @@ async def test_a_message_id_that_counts_as_new_again_gives_its_tells_new_ids(
     assert len(KEYS) == 24
 
 
+@pytest.mark.thorough
 @simulated
 async def test_two_actors_that_get_one_id_from_a_step_send_different_ids() -> None:
     async def ask_both() -> None:
@@ -601,6 +605,7 @@ async def stored_secrets(durable: Durable) -> list[str]:
     return re.findall(r"seed-(\w+)", str(await engine_of(durable).database.read(read)))
 
 
+@pytest.mark.thorough
 @simulated
 async def test_the_uuids_of_a_run_that_a_timer_starts_follow_from_no_id() -> None:
     async with shop():

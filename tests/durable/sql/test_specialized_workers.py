@@ -77,6 +77,7 @@ async def reason_of(durable: Durable, run: str) -> str:
     return (await durable.status(run)).reason
 
 
+@pytest.mark.thorough
 @on_postgres
 async def test_runs_wait_for_a_worker_of_their_workflow_and_say_so(url: str) -> None:
     async with worker(url, render_all) as web:
@@ -111,6 +112,7 @@ async def test_a_caller_is_warned_once_of_a_missing_worker(
     assert caplog.text.count("no worker for render is alive") == 1
 
 
+@pytest.mark.thorough
 @on_postgres
 async def test_only_the_workers_of_a_workflow_must_refuse_its_run(url: str) -> None:
     old = as_main(free_wait_for_signal("go"))
@@ -132,6 +134,7 @@ async def test_only_the_workers_of_a_workflow_must_refuse_its_run(url: str) -> N
                 assert await web.result("r") == "rolled back"
 
 
+@pytest.mark.thorough
 @on_postgres
 async def test_a_workflow_that_no_replica_knows_is_stuck(url: str) -> None:
     async with outsider(render, path=url) as web, worker(url, prepare, knows=[prepare]):

@@ -107,6 +107,7 @@ def test_what_differs_is_shown_of_both_programs() -> None:
     )
 
 
+@pytest.mark.thorough
 def test_an_interpreter_that_runs_programs_twice_breaks_a_law() -> None:
     law_named("two runs of a program have the same result", twice)()  # it is so each time
     with pytest.raises(AssertionError, match="instead of Succeeded"):

@@ -249,6 +249,7 @@ async def _a_task_in_a_circle(sim: Simulation) -> None:
         await takes()
 
 
+@pytest.mark.thorough
 def test_a_search_sees_a_circle_through_a_task() -> None:
     assert explore(_a_task_in_a_circle, 20, strategy="deviations").failure is None
 
