@@ -127,7 +127,9 @@ def _fading() -> float:
     return 1 / (age * age)
 
 
-def _split(options: Sequence[SimulatedEvent]) -> tuple[Sequence[SimulatedEvent], list[FaultEvent]]:
+def split_offers(
+    options: Sequence[SimulatedEvent],
+) -> tuple[Sequence[SimulatedEvent], list[FaultEvent]]:
     """Separate the events from the offers of faults, which follow them in *options*."""
     if not options[-1].is_fault:
         return options, []
@@ -166,13 +168,13 @@ class CountingOffers:
         self.sees_all: bool = getattr(chooser, "sees_all", False)
 
     def __call__(self, position: int, options: Sequence[SimulatedEvent]) -> int:
-        events, offers = _split(options)
+        events, offers = split_offers(options)
         for offer in offers:
             self._first.add(_Circumstances.of(offer, events))
         return self._chooser(position, options)
 
 
-def _one_of(items: Sequence[_Item], uniform: Callable[[], float]) -> _Item:
+def one_of(items: Sequence[_Item], uniform: Callable[[], float]) -> _Item:
     # Avoid `choice`, because only `random()` gives the same results in every Python version.
     return items[int(uniform() * len(items))]
 
@@ -240,8 +242,8 @@ class _AtRate:
         if not kinds:
             return None
         # Choose the kind first. Otherwise the many possible partitions would crowd out the others.
-        kind = _one_of(kinds, self._uniform)
-        return _one_of([offer for offer in offers if offer.fault_kind == kind], self._uniform)
+        kind = one_of(kinds, self._uniform)
+        return one_of([offer for offer in offers if offer.fault_kind == kind], self._uniform)
 
 
 class Swarm:
@@ -304,7 +306,7 @@ class Swarm:
         kinds: list[Recorded] = []
         for _ in range(count):
             possible: list[Recorded] = [kind for kind in offered if left[kind]]
-            kinds.append(_one_of(possible, self.uniform))
+            kinds.append(one_of(possible, self.uniform))
             left[kinds[-1]] -= 1
         return kinds
 
@@ -320,7 +322,7 @@ class Swarm:
 
     def __call__(self, _position: int, options: Sequence[SimulatedEvent]) -> int:
         """Return the index of an event or a fault. The faults are at the end of *options*."""
-        events, offers = _split(options)
+        events, offers = split_offers(options)
         fault = self.fault(offers, events) if offers else None
         if fault is not None:
             return len(events) + fault
@@ -353,6 +355,15 @@ def _limit(faults: Faults, kind: Recorded) -> int | None:
     """Return how many faults of *kind* a run may have, or None if there is no limit."""
     own = next((most for each, most in faults._most.items() if each == kind), None)
     return faults.budget if own is None else own
+
+
+def allows_several_faults(conditions: Conditions) -> bool:
+    """Return whether the search may choose more than one fault in a run."""
+    faults = conditions.faults
+    if faults is None or (faults.budget is not None and faults.budget <= 1):
+        return False
+    limits = [_limit(faults, kind) for kind in conditions.chosen]
+    return None in limits or sum(filter(None, limits)) > 1
 
 
 def with_random_faults(

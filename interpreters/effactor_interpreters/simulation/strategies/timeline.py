@@ -113,6 +113,18 @@ def can_be_slow(event: SimulatedEvent) -> bool:
     return event.kind not in {"start", "started"}
 
 
+def is_on_time(event: SimulatedEvent) -> bool:
+    """Return whether *event* makes no other event late, and is no variant of another option."""
+    return not delay_of(event) if type(event) is Firing else not event.is_variant
+
+
+def delay_of(event: SimulatedEvent) -> int:
+    """Return by how many nanoseconds other events become late if *event* happens first."""
+    if type(event) is not Firing:
+        return 0
+    return event.timer.lasts if event.is_forced else event.delay
+
+
 def _is_between_nodes(event: SimulatedEvent) -> bool:
     return event.source != event.target and packet_of(event) is not None
 
