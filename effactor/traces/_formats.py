@@ -156,7 +156,10 @@ _FURTHER_SECTIONS: Final = {"par": "and", "critical": "option"}
 
 
 def to_mermaid(
-    records: Iterable[TraceRecord], marks: Mapping[int, str] | None = None, shape: Shape = ()
+    records: Iterable[TraceRecord],
+    marks: Mapping[int, str] | None = None,
+    shape: Shape = (),
+    width: int = _LABEL_WIDTH,
 ) -> str:
     """Draw records as a Mermaid sequence diagram.
 
@@ -164,6 +167,7 @@ def to_mermaid(
         records: The records, in order.
         marks: Extra notes to draw, keyed by the record's step number.
         shape: The sections of a dry run, which are drawn as boxes.
+        width: The maximum length of the text of a record.
 
     Returns:
         The diagram's source. Asks are solid arrows, replies dashed ones, failures
@@ -208,10 +212,11 @@ def to_mermaid(
             participant = alias(record.source)
             target = alias(record.target)
             arrow = f"{participant}{ARROWS[record.kind]}{target}"
-            lines.append(f"{indent}{arrow}: {escaped(label(record))}")
+            lines.append(f"{indent}{arrow}: {escaped(label(record), width)}")
         else:
             participant = alias(record.target if record.kind == "crash" else record.source)
-            lines.append(f"{indent}Note over {participant}: {escaped(describe_record(record))}")
+            text = escaped(describe_record(record), width)
+            lines.append(f"{indent}Note over {participant}: {text}")
         if marks is not None and record.step in marks:
             lines.append(f"{indent}Note over {participant}: {escaped(marks[record.step])}")
         text = "\n".join(lines)

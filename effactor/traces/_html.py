@@ -34,8 +34,12 @@ def _style(name: str) -> str:
 
 
 def element(body: str, style: str = "diagram.css") -> str:
-    """Wrap *body* in a self-contained `<div>`, whose styles do not affect the rest of the page."""
-    return f'<div class="ef"><style>{_style("colours.css")}{_style(style)}</style>{body}</div>'
+    """Wrap *body* in a self-contained `<div>`, whose styles do not affect the rest of the page.
+
+    It names its charset, in case it is saved as a page of its own.
+    """
+    styles = _style("colours.css") + _style(style)
+    return f'<div class="ef"><meta charset="utf-8"><style>{styles}</style>{body}</div>'
 
 
 def page(title: str, content: str) -> str:

@@ -114,6 +114,20 @@ def with_replicas_in_paths(record: TraceRecord) -> TraceRecord:
     )
 
 
+OUTCOME_KINDS: Final = frozenset({"reply", "started", "failure"})
+
+
+def is_outcome_of(before: TraceRecord | None, record: TraceRecord) -> bool:
+    """Return whether *record* is the outcome of the operation right before it."""
+    return (
+        before is not None
+        and record.kind in OUTCOME_KINDS
+        and before.kind not in OUTCOME_KINDS
+        and before.source == record.target
+        and before.target == record.source
+    )
+
+
 _SENTENCES: Final[dict[Kind, str]] = {
     "ask": "ask {target} {subject}",
     "tell": "tell {target} {subject}",
@@ -127,13 +141,16 @@ _SENTENCES: Final[dict[Kind, str]] = {
 }
 
 
-def describe_record(record: TraceRecord) -> str:
-    """Describe a record without naming who acts, as in "ask /shop Look()"."""
+def describe_record(record: TraceRecord, width: int = 120) -> str:
+    """Describe a record without naming who acts, as in "ask /shop Look()".
+
+    A value in the description has at most *width* characters.
+    """
     target = record.target
     subject = record.subject
     match record.kind:
         case kind if kind in _SENTENCES:
-            return _SENTENCES[kind].format(target=target, subject=format_value(subject))
+            return _SENTENCES[kind].format(target=target, subject=format_value(subject, width))
         case "start" | "join" | "watch" | "unwatch" | "crash":
             return f"{record.kind} {target}"
         case "spawn":
@@ -151,13 +168,13 @@ def describe_record(record: TraceRecord) -> str:
         case "fault":
             return f"fault: {subject}"
         case "end":
-            return _ending(subject)
+            return _ending(subject, width)
         case kind:
             if issubclass(class_of(subject), Operation):
                 # Do not prepend `kind`, because an operation's own description already starts with
                 # it.
-                return format_value(subject)
-            return kind if subject is None else f"{kind} {format_value(subject)}"
+                return format_value(subject, width)
+            return kind if subject is None else f"{kind} {format_value(subject, width)}"
 
 
 def seconds(value: object) -> str:
@@ -165,18 +182,18 @@ def seconds(value: object) -> str:
     return f"{value:g} s" if isinstance(value, int | float) else format_value(value)
 
 
-def _ending(outcome: Exit[object, object] | None) -> str:
+def _ending(outcome: Exit[object, object] | None, width: int) -> str:
     # The last case is needed because a user-made record can hold any value, not only an `Exit`.
     match outcome:
         case Succeeded():
-            return f"returns {format_value(outcome.value)}"
+            return f"returns {format_value(outcome.value, width)}"
         case FailedWith():
-            return f"fails with {format_value(outcome.error)}"
+            return f"fails with {format_value(outcome.error, width)}"
         case Died():
-            return f"raises {format_value(outcome.defect)}"
+            return f"raises {format_value(outcome.defect, width)}"
         case Interrupted():
             return "is interrupted"
         case None:
             return "ends"
         case _:
-            return f"ends with {format_value(outcome)}"
+            return f"ends with {format_value(outcome, width)}"

@@ -15,19 +15,26 @@ from itertools import zip_longest
 from typing import Final, NamedTuple, TypeAlias
 
 from effactor._internal.quoting import one_line
+from effactor.traces._folding import folded
 from effactor.traces._html import breakable_html, code, element, safe_html
-from effactor.traces._record import TraceRecord
-from effactor.traces._shape import Edge, Shape, diagram_rows
+from effactor.traces._record import TraceRecord, describe_record
+from effactor.traces._shape import DiagramRow, Edge, Shape, diagram_rows
 from effactor.traces._snapshot import ABSENT, ValueSnapshot
-from effactor.traces._steps import DiagramStep, KeyedSteps, StepKey, index_steps, steps_of
+from effactor.traces._steps import (
+    FULL_WIDTH,
+    DiagramStep,
+    KeyedSteps,
+    StepKey,
+    index_steps,
+    steps_of,
+)
 
 _LANES: Final = 4  # the maximum number of lanes (participants) per run, when comparing two runs
 _SINGLE_RUN_LANES: Final = 6  # the maximum number of lanes (participants) for a single trace
 _ROWS: Final = 16  # how many rows of context we draw around the steps that explain a failure
-# The maximum number of records that we show for a trace or in a collapsed section.
+# The maximum number of records that we list in a collapsed section.
 _RECORDS: Final = 200
 _HEADING_WIDTH: Final = 300  # the maximum length of a section's heading
-_LEGEND_WIDTH: Final = 400  # about how many characters of a value the legend shows
 _CHANGES: Final = 3  # how many state changes we show for one step
 # A state change fits into one column of the diagram if its text is shorter than this.
 _SHORT_STATE: Final = 18
@@ -115,18 +122,16 @@ def choose_lanes(ends: Sequence[set[str]], most: int, *, needed: int = 0) -> set
 
 
 def trace_html(records: Sequence[TraceRecord], shape: Shape = ()) -> str:
-    """Draw the first 200 records of a trace as a self-contained HTML element, in their boxes."""
-    rows = diagram_rows(shape, len(records))
-    drawn = rows[:_RECORDS]
-    numbers = [row.content for row in drawn if isinstance(row.content, int)]
-    steps = index_steps(steps_of([records[number - 1] for number in numbers]))
+    """Draw a trace as a self-contained HTML element, with its records in their boxes."""
+    rows = diagram_rows(folded(records, shape), len(records))
+    steps = index_steps(_steps_of_rows(records, rows))
     with_own_row = {step.record for step in steps.values()}
     above: dict[int, str] = {}
     waiting = ""  # the edges for the next record that has a row of its own
     depth = 0
-    for edges, content in drawn:
+    for edges, content in rows:
         for edge in edges:
-            waiting += _edge_html(edge, depth)
+            waiting += _edge_html(edge, depth, records)
             depth += {"start": 1, "next": 0, "end": -1}[edge.role]
         if waiting and isinstance(content, int) and content in with_own_row:
             above[content] = waiting
@@ -134,13 +139,22 @@ def trace_html(records: Sequence[TraceRecord], shape: Shape = ()) -> str:
     chosen = choose_lanes([{key.source, key.target} for key in steps], _SINGLE_RUN_LANES)
     lanes = [lane for lane in _lanes_of(list(steps.values())) if lane in chosen]
     diagram = _SequenceDiagram([DrawnRun(steps)], steps.keys(), lanes)
-    picture = diagram.html(above, below=waiting + "</div>" * depth)
-    if len(rows) > _RECORDS:
-        picture += f'<p class="key">{len(rows) - _RECORDS} more are not drawn</p>'
-    return element(picture)
+    return element(diagram.html(above, below=waiting + "</div>" * depth) + diagram.legend())
 
 
-def _edge_html(edge: Edge, depth: int) -> str:
+def _steps_of_rows(records: Sequence[TraceRecord], rows: Iterable[DiagramRow]) -> list[DiagramStep]:
+    # Convert the records between two folds on their own. Otherwise an ask whose reply is folded
+    # could share its row with the reply to another ask.
+    series: list[list[TraceRecord]] = [[]]
+    for _, content in rows:
+        if isinstance(content, int):
+            series[-1].append(records[content - 1])
+        elif content.hidden:
+            series.append([])
+    return [step for each in series for step in steps_of(each)]
+
+
+def _edge_html(edge: Edge, depth: int, records: Sequence[TraceRecord]) -> str:
     """Return the HTML for an edge of a box. *depth* boxes are open before the edge."""
     if edge.role == "end":
         return "</div>"
@@ -148,7 +162,15 @@ def _edge_html(edge: Edge, depth: int) -> str:
     text = f"<b>{safe_html(one_line(section.heading, _HEADING_WIDTH))}</b>"
     if section.outline:
         text += f": {code(section.outline)}"
-    heading = f'<p class="{"" if section.has_run else "skipped"}">{text}</p>'
+    if section.hidden:
+        lines = [describe_record(records[step - 1]) for step in section.hidden[:_RECORDS]]
+        lines += ["..."] if len(section.hidden) > _RECORDS else []
+        listed = "".join(f"<p>{safe_html(line)}</p>" for line in lines)
+        heading = f'<details><summary>{text}</summary><div class="listed">{listed}</div></details>'
+    elif section.mark:
+        heading = f'<p class="interrupted">{text}</p>'
+    else:
+        heading = f'<p class="{"" if section.has_run else "skipped"}">{text}</p>'
     if edge.role == "next":
         return heading
     return f'<div class="box" style="--depth:{depth}">{heading}'
@@ -307,7 +329,7 @@ class _SequenceDiagram:
         while (earlier := self._shortened.get(text, value)) != value and earlier not in unlike:
             unlike.append(earlier)
             text = value.text(room, names=names, unlike=unlike)
-        full = value.text(_LEGEND_WIDTH, names=names, unlike=unlike)
+        full = value.text(FULL_WIDTH, names=names, unlike=unlike)
         if text != full:
             self._shortened[text] = value
             self._legend[text] = full
@@ -390,10 +412,15 @@ class _SequenceDiagram:
         )
         if step.kind == "reply" and step.is_failure:
             label = f"<em>fails:</em> {label}"
+        # The failure of an ask that shares its row with the reply belongs to the reply's arrow.
+        kind = f"{step.kind} failed" if step.is_failure and step.reply is None else step.kind
         if not {step.source, step.target} <= set(self._lanes):
             to = "" if step.target == step.source else f" → <b>{safe_html(step.target)}</b>"
             who = f"{badge(step)}<b>{safe_html(step.source)}</b>{to}"
-            gets = "" if step.reply is None else f", gets {code(self._text(step.reply, None, 44))}"
+            verb = "<em>fails:</em>" if step.is_failure else "gets"
+            gets = (
+                "" if step.reply is None else f", {verb} {code(self._text(step.reply, None, 44))}"
+            )
             return f'<div class="aside">{who}: {label}{gets}{remark}{changes_of(step, twin)}</div>'
         source = self._lanes.index(step.source)
         target = self._lanes.index(step.target)
@@ -401,10 +428,10 @@ class _SequenceDiagram:
             words = self._text(step.label, twin.label if twin else None, room)
             text = f"{badge(step)}{safe_html(words)}{remark}"
             columns = f"grid-column:{2 * source + 1}/span 2"
-            note = f'<div class="note {step.kind}" style="{columns}">{text}</div>'
+            note = f'<div class="note {kind}" style="{columns}">{text}</div>'
             return note + self._state(step, twin, target)
         aloud = f'<span class="aloud">{safe_html(step.source)} to {safe_html(step.target)}: </span>'
-        kind = f"{step.kind} late" if step.is_late else step.kind
+        kind += " late" if step.is_late else ""
         arrow = _arrow(source, target, kind, f"{aloud}{badge(step)}{label}{remark}")
         return arrow + self._state(step, twin, target) + self._reply(step, twin, target, source)
 
@@ -417,7 +444,8 @@ class _SequenceDiagram:
         if step.reply is None:
             return ""
         text = self._compared(step.reply, twin.reply if twin else None, 50, names=True)
-        text = f"<em>fails:</em> {text}" if step.is_failure else text
+        if step.is_failure:
+            return _arrow(source, target, "reply failed", f"<em>fails:</em> {text}")
         return _arrow(source, target, "reply", text)
 
     def _state(self, step: DiagramStep, twin: DiagramStep | None, lane: int) -> str:

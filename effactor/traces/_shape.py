@@ -38,7 +38,10 @@ SectionKind: TypeAlias = Literal[
     "attempt",
     "repeat",
     "permit",
+    "fold",  # only in a diagram: it stands for rows that are not drawn
 ]
+
+Ending: TypeAlias = Literal["", "failed", "interrupted"]
 
 GROUPS: Final = frozenset({"parallel", "guarded"})
 """The kinds of sections that have no label, and only hold other sections together in one box."""
@@ -58,6 +61,8 @@ class Section(NamedTuple):
         after: How many records the trace had at the section's start.
         outline: If the section has no parts, a description of its program.
         has_run: False if that program was never started.
+        ending: How a branch or a fork has ended, unless it has succeeded.
+        hidden: The step numbers of the records for which a fold stands.
     """
 
     kind: SectionKind
@@ -67,6 +72,8 @@ class Section(NamedTuple):
     after: int
     outline: str = ""
     has_run: bool = True
+    ending: Ending = ""
+    hidden: tuple[int, ...] = ()
 
     @property
     def status(self) -> str:
@@ -74,9 +81,16 @@ class Section(NamedTuple):
         return "no step" if self.has_run else "not run"
 
     @property
+    def mark(self) -> str:
+        """What follows the name of an interrupted branch or fork."""
+        return " (interrupted)" if self.ending == "interrupted" and self.parts else ""
+
+    @property
     def heading(self) -> str:
         """The label, and the status if there are no records, as in "on_error, not run"."""
-        return f"{self.label}, {self.status}" if self.outline else self.label
+        if self.outline and self.kind != "fold":
+            return f"{self.label}, {self.status}"
+        return self.label + self.mark
 
 
 Shape: TypeAlias = Sequence[Section | int]
@@ -152,7 +166,7 @@ def shape_as_json(shape: Shape) -> list[object]:
 def _section_as_json(section: Section) -> dict[str, object]:
     data: dict[str, object] = {"kind": section.kind, "parts": shape_as_json(section.parts)}
     if section.label:
-        data["label"] = section.label
+        data["label"] = section.label + section.mark
     if section.outline:
         data["status"] = section.status
         data["program"] = section.outline

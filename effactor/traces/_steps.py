@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final, Literal, NamedTuple, TypeAlias
 
 from effactor._internal.quoting import class_of
-from effactor.programs import Call
+from effactor.programs import Call, Died, FailedWith
 from effactor.programs._names import name_of_function
 from effactor.traces._formats import ARROWS, label
 from effactor.traces._record import TraceRecord, describe_record
@@ -23,6 +23,9 @@ if TYPE_CHECKING:
 
 OUTSIDE: Final = "outside"
 """The name of the diagram participant that represents all `free_call` functions."""
+
+FULL_WIDTH: Final = 400
+"""About how many characters of a value the legend of a diagram shows."""
 
 StepKind: TypeAlias = Literal[
     "ask",
@@ -88,7 +91,7 @@ class DiagramStep:
         places: The variable's identity in memory, because two objects can have attributes with the
             same name.
         stack: For a variable access, the locations of the user's calls, outermost first.
-        is_failure: Whether the reply is a failure.
+        is_failure: Whether the reply or the note is a failure.
         is_late: Whether the message was still in transit when a timer fired.
         number: The step's number in the explanation of a failure, or 0 if it is not part of it.
         point: The yield point that led to the step, if the simulator knows which workflows race.
@@ -240,7 +243,9 @@ class StepList:
             case kind:
                 step.kind = "timer" if kind == "timer" else "note"
                 step.target = source
-                step.label = snapshot_of_text(describe_record(record))
+                step.label = snapshot_of_text(describe_record(record, FULL_WIDTH))
+                has_failed = kind == "end" and class_of(record.subject) in {FailedWith, Died}
+                step.is_failure = has_failed or kind == "failure"
         return step
 
 

@@ -10,10 +10,11 @@ import effactor.traces._formats as formats
 from effactor._internal.output_encoding import encodable, encodable_html, encodable_mermaid
 from effactor.programs._exits import Exit, Succeeded
 from effactor.traces._errors import with_error_attributes
+from effactor.traces._folding import folded
 from effactor.traces._record import TraceRecord, with_replicas_in_paths
 from effactor.traces._sequence import trace_html
 from effactor.traces._shape import Shape
-from effactor.traces._tree import to_text
+from effactor.traces._tree import TEXT_WIDTH, to_text
 
 
 @dataclass(frozen=True, slots=True, repr=False)
@@ -76,11 +77,14 @@ class Trace:
 
         Returns:
             The diagram's source for Markdown, a notebook or the Mermaid editor. Long texts are
-            shortened, and a diagram that is too large for Mermaid is cut. `to_json` is always
-            complete.
+            shortened, a long dry run is folded as in `to_html`, and a diagram that is too large
+            for Mermaid is cut. `to_json` is always complete.
         """
-        diagram = formats.to_mermaid(self._shown_records(), shape=self._shape)
-        return encodable_mermaid(diagram)
+        records = self._shown_records()
+        if not self._is_dry_run:
+            return encodable_mermaid(formats.to_mermaid(records))
+        shape = folded(records, self._shape)
+        return encodable_mermaid(formats.to_mermaid(records, shape=shape, width=TEXT_WIDTH))
 
     def to_json(self) -> str:
         """Write the trace as JSON.
@@ -98,8 +102,10 @@ class Trace:
         """Draw the trace as a sequence diagram in HTML.
 
         Returns:
-            An element for any page. It needs no script and no network. Long values are
-            shortened, and at most 200 records are drawn.
+            An element for any page, which can also be saved as a page of its own. It needs no
+            script and no network. Long values are shortened, and spelled out below the diagram.
+            More than 200 rows are folded, except for the start, the outcome, and the first and the
+            latest failures and compensations.
         """
         return encodable_html(trace_html(self._shown_records(), self._shape))
 

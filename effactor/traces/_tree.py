@@ -6,7 +6,7 @@ from itertools import count
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from effactor._internal.quoting import one_line
-from effactor.traces._record import describe_record, seconds
+from effactor.traces._record import OUTCOME_KINDS, describe_record, is_outcome_of, seconds
 from effactor.traces._shape import CONCURRENT, GROUPS, with_stacked_modifiers
 
 if TYPE_CHECKING:
@@ -38,9 +38,7 @@ def _with_branches(lines: Sequence[_TreeLine]) -> list[str]:
     return drawn
 
 
-_TEXT_WIDTH: Final = 160  # the maximum length of a line, excluding the tree connectors
-
-OUTCOME_KINDS: Final = frozenset({"reply", "started", "failure"})
+TEXT_WIDTH: Final = 160  # the maximum length of a line, excluding the tree connectors
 
 
 class _Heading(NamedTuple):
@@ -71,6 +69,9 @@ def _rows(records: Sequence[TraceRecord], shape: Shape) -> list[_Row]:
             headings = (*outer, *map(_Heading, section.within[names:]))
             if section.outline:
                 yield _Row(section.after + 0.5, headings, f"{section.heading}: {section.outline}")
+            elif section.mark and len(section.within) > names:
+                marked = (*headings[:-1], _Heading(headings[-1].text + section.mark))
+                yield from rows_of(section.parts, marked, len(section.within))
             elif section.kind in GROUPS or section.kind in CONCURRENT:
                 yield from rows_of(section.parts, outer, names)
             else:
@@ -94,7 +95,7 @@ def to_text(records: Sequence[TraceRecord], shape: Shape = ()) -> str:
     has_one_actor = len(actors) == 1
     title = actors.pop() if has_one_actor else f"{len(records)} records"
     lines = _tree_lines(_rows(records, shape), with_sources=not has_one_actor)
-    return "\n".join([one_line(title, _TEXT_WIDTH), *_with_branches(lines)])
+    return "\n".join([one_line(title, TEXT_WIDTH), *_with_branches(lines)])
 
 
 def _tree_lines(rows: Iterable[_Row], *, with_sources: bool) -> list[_TreeLine]:
@@ -109,18 +110,18 @@ def _tree_lines(rows: Iterable[_Row], *, with_sources: bool) -> list[_TreeLine]:
             previous = None
         depth = len(headings)
         if isinstance(record, str):
-            lines.append(_TreeLine(depth, one_line(record, _TEXT_WIDTH)))
+            lines.append(_TreeLine(depth, one_line(record, TEXT_WIDTH)))
             previous = None
             continue
         text = describe_record(record)
-        if _is_outcome_of(previous, record):
+        if is_outcome_of(previous, record):
             depth += 1
         else:
             if with_sources:
                 text = f"{record.source}: {text}"
             if record.kind in OUTCOME_KINDS and record.target != record.source:
                 text += f" to {record.target}"
-        text = one_line(text, _TEXT_WIDTH)
+        text = one_line(text, TEXT_WIDTH)
         if record.time != clock:
             text += f"   at {seconds(record.time)}"
             clock = record.time
@@ -135,15 +136,4 @@ def _new_headings(old: Sequence[_Heading], new: Sequence[_Heading]) -> list[_Tre
     while shared < min(len(old), len(new)) and old[shared] == new[shared]:
         shared += 1
     depths = range(shared, len(new))
-    return [_TreeLine(depth, one_line(new[depth].text, _TEXT_WIDTH)) for depth in depths]
-
-
-def _is_outcome_of(before: TraceRecord | None, record: TraceRecord) -> bool:
-    """Return whether *record* is the outcome of the operation right before it."""
-    return (
-        before is not None
-        and record.kind in OUTCOME_KINDS
-        and before.kind not in OUTCOME_KINDS
-        and before.source == record.target
-        and before.target == record.source
-    )
+    return [_TreeLine(depth, one_line(new[depth].text, TEXT_WIDTH)) for depth in depths]

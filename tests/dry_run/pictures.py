@@ -68,10 +68,10 @@ class _HtmlReader(HTMLParser):
         self._headings: list[str] = []
 
     def handle_starttag(self, tag: str, attrs: list[tuple[str, str | None]]) -> None:
-        if tag == "wbr":
+        if tag in {"wbr", "meta"}:
             return
         name = (dict(attrs).get("class") or "").strip()
-        if self.open[-1:] == ["box"] and tag == "p":
+        if tag == "summary" or (self.open[-1:] == ["box"] and tag == "p"):
             name = "heading"
         elif self.open[-1:] == ["heading"]:
             name = {"b": "label", "code": "outline"}[tag]

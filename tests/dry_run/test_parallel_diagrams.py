@@ -75,7 +75,8 @@ def test_a_branch_is_labeled_with_its_place_and_the_limit() -> None:
 
 @pytest.mark.thorough
 def test_a_diagram_that_is_cut_ends_its_blocks() -> None:
-    words = outline(zip_(traverse(range(2000), tell), tell(0))).split()
-    assert "1999" not in words
-    assert words.count("par") == 2
-    assert words[-2:] == ["end", "end"]
+    wide = traverse(range(150), lambda _: free_tell(SHOP, ";" * 150))
+    lines = dry_run(zip_(wide, tell(0))).to_mermaid().splitlines()
+    assert [line.split()[0] for line in lines].count("par") == 2
+    assert [line.strip() for line in lines[-3:-1]] == ["end", "end"]
+    assert lines[-1].endswith("more are not drawn")

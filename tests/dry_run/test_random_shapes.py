@@ -172,7 +172,7 @@ def fixed_labels(headings: Path) -> Path:
     """Drop the headings that depend on the run, or that several cleanups share."""
     if AT_THE_END in headings:
         headings = headings[len(headings) - 1 - headings[::-1].index(AT_THE_END) :]
-    labels = (heading.removesuffix(" (expired)") for heading in headings)
+    labels = (re.sub(r" \((expired|interrupted)\)$", "", heading) for heading in headings)
     return tuple(each for each in labels if not re.match(r"try|attempt|\w+, \d of \d", each))
 
 
@@ -189,15 +189,28 @@ def check_pictures(trace: Trace) -> None:
 
     def in_tree(rows: list[tuple[str, Any]]) -> Counter[tuple[str, Any]]:
         # The tree also shows names, and shows branches and forks by their names.
-        names = r"(part|job|fork job|gather|race|first_success|\d of \d|\d at a time)(, |$)"
-        return Counter((re.sub(names, "", line).strip(", "), text) for line, text in cut(rows))
+        names = r"(part|job|fork job|gather|race|first_success|\d+ of \d+|\d at a time)(, |$)"
+        rows = [(line.replace(" (interrupted)", ""), text) for line, text in cut(rows)]
+        return Counter((re.sub(names, "", line).strip(", "), text) for line, text in rows)
 
     assert in_tree(in_one_line(drawn_in_tree(trace))) == in_tree(with_texts("tell /shop "))
-    assert cut(in_one_line(drawn_in_html(trace))) == cut(with_texts(""))[:200]
-    in_mermaid = cut(in_one_line(drawn_in_mermaid(trace)))
-    if len(in_mermaid) < len(rows):
-        assert in_mermaid.pop()[1] == f"{len(rows) - len(in_mermaid)} more are not drawn"
-    assert in_mermaid == cut(with_texts(""))[: len(in_mermaid)]
+    expected = cut(with_texts(""))
+    check_diagram(cut(in_one_line(drawn_in_html(trace))), expected)
+    check_diagram(cut(in_one_line(drawn_in_mermaid(trace))), expected)
+
+
+def check_diagram(drawn: list[tuple[str, Any]], expected: list[tuple[str, Any]]) -> None:
+    """Each row is drawn in its place, or counted by the fold in its place."""
+    position = 0
+    for line, text in drawn:
+        if line.endswith("folded"):
+            assert len(expected) > 200
+            position += int(text.split()[0].replace(",", ""))
+        else:
+            assert (line, text) == expected[position]
+            position += 1
+    assert position == len(expected)
+    assert drawn[-1] == expected[-1]
 
 
 def check(seed: int) -> None:
@@ -234,3 +247,14 @@ def test_sections_do_not_change_when_fibers_take_turns(batch: int, monkeypatch) 
         monkeypatch.setattr(fiber, "FUEL", 3 + seed % 7)
         value = RandomProgram(seed).value
         assert comparable(dry_run(value)) == comparable(without_sections(value))
+
+
+@pytest.mark.search
+@pytest.mark.parametrize("batch", seeds(1))
+def test_the_folds_of_a_long_program_stand_for_the_rows_that_are_not_drawn(batch: int) -> None:
+    for seed in range(3 * batch, 3 * batch + 3):
+        parts = [RandomProgram(30 * seed + number).value.exit() for number in range(30)]
+        before = [free_tell(SHOP, "first")] * 200  # a failed cleanup can end the others early
+        trace = dry_run(gather(before + parts, concurrency=1 + seed % 3))
+        assert "folded" in trace.to_mermaid()
+        check_pictures(trace)

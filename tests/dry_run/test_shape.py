@@ -304,12 +304,12 @@ SECTIONS: dict[str, tuple[Program[Any, Any, Any], list[str]]] = {
         race(free_sleep(9).on_interrupt(tell(1)), free_sleep(1)),
         [
             "race",
-            " 1 of 2",
+            " 1 of 2 (interrupted)",
             "  try",
             "   sleep 9 s",
             " 2 of 2",
             "  sleep 1 s",
-            " 1 of 2",
+            " 1 of 2 (interrupted)",
             "  on_interrupt",
             "   tell 1",
         ],
@@ -449,15 +449,14 @@ def test_a_saga_of_thousands_of_nested_steps_shows_each_compensation() -> None:
     assert tree.count("on_error, not run") == 10_000
     assert data.count("not run") == 10_000
     assert len(mermaid) < 50_000
-    assert "more are not drawn" in html
+    assert "other rows" in html
 
 
 @pytest.mark.search
 def test_a_long_repeat_shows_each_round() -> None:
     trace = dry_run(tell(1).timeout(5).on_error(tell(2)).repeat(999))
     assert str(trace).count("try, timeout 5 s") == 1_000
-    assert drawn_in_mermaid(trace)[-1][1].endswith("more are not drawn")
-    assert len(drawn_in_html(trace)) == 200
+    assert drawn_in_mermaid(trace)[-1] == drawn_in_html(trace)[-1] == ((), "returns None")
 
 
 def test_a_huge_cleanup_has_a_short_outline() -> None:

@@ -292,10 +292,10 @@ def test_a_diagram_in_html_has_each_record_and_each_participant() -> None:
             assert describe_record(record) in text
 
 
-def test_a_diagram_in_html_is_cut() -> None:
+def test_a_diagram_in_html_is_folded() -> None:
     many = Trace(records(*[("ask", ME, "/actor", "<x>")] * 5_000))
     assert len(many.to_html()) < 100_000
-    assert "4800 more are not drawn" in many.to_html()
+    assert "4,976 other rows" in many.to_html()
 
 
 @pytest.mark.parametrize(

@@ -22,7 +22,7 @@ from effactor_interpreters.dry_run.outline import outline
 if TYPE_CHECKING:
     from collections.abc import Sized
 
-    from effactor.traces._shape import SectionKind
+    from effactor.traces._shape import Ending, SectionKind
 
 MAX_DEPTH: Final = 32
 """How many boxes are drawn inside of each other."""
@@ -57,6 +57,7 @@ class OpenSection:
     program: object = None
     has_run: bool = True
     outline: str = ""
+    ending: Ending = ""
     is_drawn: bool = True
     is_attached: bool = False
 
@@ -144,9 +145,9 @@ def _members(group: OpenSection) -> list[OpenSection]:
 
 
 def _is_needless_group(section: OpenSection) -> bool:
-    """Return whether a group has only one branch to show, or no cleanup to show."""
+    """Return whether a group has only one unmarked branch to show, or no cleanup to show."""
     if section.kind == "parallel":
-        return len(section.parts) == 1
+        return len(section.parts) == 1 and _members(section)[0].ending != "interrupted"
     if section.kind == "guarded":
         return all(member.kind in _GUARDED_PROGRAMS for member in _members(section))
     return False
@@ -160,7 +161,14 @@ def _drawn(section: OpenSection, depth: int) -> Section:
     # A fork can give records to a section that has ended without any.
     text = "" if parts else section.outline
     return Section(
-        section.kind, section.label, parts, section.within, section.after, text, section.has_run
+        section.kind,
+        section.label,
+        parts,
+        section.within,
+        section.after,
+        text,
+        section.has_run,
+        section.ending,
     )
 
 

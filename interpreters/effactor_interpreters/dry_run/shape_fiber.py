@@ -18,6 +18,7 @@ from effactor._internal.quoting import class_of
 from effactor.coordination._limit import WithinLimit
 from effactor.coordination._semaphore import Semaphore, WithPermits
 from effactor.programs._errors import is_one_of
+from effactor.programs._exits import Exit, Interrupted, Succeeded
 from effactor.programs._names import name_of
 from effactor.programs._program import (
     AnyProgram,
@@ -38,6 +39,7 @@ from effactor.programs._program import (
 from effactor.programs._resources import AcquireRelease, Bracket, Finalize
 from effactor.programs._retries import RetryAttempt
 from effactor.traces._record import seconds
+from effactor.traces._shape import CONCURRENT
 from effactor_interpreters.dry_run.outline import handler_of, label_of
 from effactor_interpreters.dry_run.sections import MAX_KEPT
 from effactor_interpreters.fibers.attempts import FINALIZER
@@ -52,7 +54,6 @@ from effactor_interpreters.fibers.timeouts import TimeoutWait
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor.programs._exits import Exit
     from effactor.traces._shape import SectionKind
     from effactor_interpreters.dry_run.sections import OpenSection, Sections
     from effactor_interpreters.fibers.frames import Entries, Frame
@@ -79,7 +80,8 @@ class ShapeFiber(Fiber[Any]):
     section: OpenSection
 
     _has_started: bool = False
-    # For a fork or the program of a timeout, the section that ends with this fiber.
+    _first_within: tuple[str, ...] = ()  # its last name is that of this branch or fork
+    # For a branch, a fork or the program of a timeout, the section that ends with this fiber.
     _own_section: OpenSection | None = None
     # The latest group of branches for which this fiber has waited, and the group's section.
     _group: BranchGroup | None = None
@@ -107,6 +109,7 @@ class ShapeFiber(Fiber[Any]):
     def start(self, program: Any) -> Exit[Any, Any] | None:
         if not self._has_started:
             self._has_started = True
+            self._first_within = self.within
             self._open_branch()
         return super().start(program)
 
@@ -124,12 +127,17 @@ class ShapeFiber(Fiber[Any]):
         if group.limit < group.size:
             label += f", {group.limit} at a time"
         self.section = self.open("branch", label, parent._section_of_group)
+        self._own_section = self.section
 
     @override
     def _end(self, outcome: Exit[Any, Any]) -> Exit[Any, Any]:
-        if self._own_section is not None:
-            self._own_section.has_run = self._has_started
-            self.sections.close(self._own_section)
+        section = self._own_section
+        if section is not None:
+            section.has_run = self._has_started
+            self.sections.close(section)
+            if section.kind in CONCURRENT and section.parts and not isinstance(outcome, Succeeded):
+                section.ending = "interrupted" if isinstance(outcome, Interrupted) else "failed"
+                section.within = self._first_within
         return super()._end(outcome)
 
     def open(self, kind: SectionKind, label: str, outer: OpenSection | None = None) -> OpenSection:
