@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Sequence
 from typing import NamedTuple
 
@@ -25,12 +26,16 @@ class Safety:
         self.leaders: dict[int, str] = {}
         self.commits: list[Commit] = []
         self.violations: list[str] = []
+        self._has_elected = asyncio.Event()
 
-    @property
-    def newest_leader(self) -> str | None:
-        return self.leaders[max(self.leaders)] if self.leaders else None
+    async def next_leader(self) -> str:
+        """Wait for an election, unless one has ended since the last call."""
+        await self._has_elected.wait()
+        self._has_elected.clear()
+        return self.leaders[max(self.leaders)]
 
     def on_elected(self, name: str, term: int, log: Sequence[Entry]) -> None:
+        self._has_elected.set()
         if self.leaders.setdefault(term, name) != name:
             self.violations.append(f"term {term} has two leaders")
         # Votes can be late, so a leader need not have what later terms have committed.

@@ -1,4 +1,4 @@
-"""The test: three servers run for some seconds, while it restarts and isolates them at random.
+"""The test: it isolates each new leader of three servers, and restarts some of them at random.
 
 The test causes the faults itself, because simloop and detangle do not choose any. So all
 simulators get the same faults, with the same probabilities.
@@ -18,8 +18,8 @@ type Main = Callable[[], Coroutine[None, None, None]]
 
 NAMES: Final = ("a", "b", "c")
 LATENCY: Final = (0.005, 0.05)
-SECONDS: Final = 4
-BETWEEN_FAULTS: Final = (0.0, 0.25)
+LEADERS: Final = 5
+CHANCE_OF_RESTART: Final = 0.4
 
 
 class Cluster(Protocol):
@@ -51,17 +51,13 @@ async def start_servers(cluster: Cluster, bug: Bug | None) -> Safety:
 
 async def stays_safe(cluster: Cluster, bug: Bug | None) -> None:
     safety = await start_servers(cluster, bug)
-    loop = asyncio.get_running_loop()
-    end = loop.time() + SECONDS
-    isolated = None
-    while loop.time() < end:
-        await asyncio.sleep(cluster.uniform(*BETWEEN_FAULTS))
+    for _ in range(LEADERS):
+        leader = await safety.next_leader()
+        # Some leaders get no time to replicate, and others enough to commit.
+        await asyncio.sleep(cluster.uniform(0, 0.1 if cluster.uniform(0, 1) < 0.4 else 0.6))
+        cluster.heal()
+        cluster.isolate(leader)
+        for name in NAMES:
+            if cluster.uniform(0, 1) < CHANCE_OF_RESTART:
+                await cluster.restart(name)
         assert not safety.violations, safety.violations[0]
-        leader = safety.newest_leader
-        if leader is not None and leader != isolated and cluster.uniform(0, 1) < 0.5:
-            isolated = leader
-            cluster.heal()
-            cluster.isolate(isolated)
-        elif cluster.uniform(0, 1) < 0.5:
-            others = [name for name in NAMES if name != isolated]
-            await cluster.restart(others[int(cluster.uniform(0, len(others)))])

@@ -22,8 +22,8 @@ type Connection = tuple[asyncio.StreamReader, asyncio.StreamWriter]
 
 HEARTBEAT: Final = 0.1
 REQUEST_TIMEOUT: Final = 0.2
-ELECTION_TIMEOUT: Final = (0.3, 0.45)
-BETWEEN_COMMANDS: Final = (0.0, 0.3)
+ELECTION_TIMEOUT: Final = (0.3, 0.6)
+BETWEEN_COMMANDS: Final = (0.0, 0.8)
 
 
 class Bug(StrEnum):
@@ -148,7 +148,8 @@ class Server:
             with closing(listener):
                 for other in self.peers:
                     tasks.create_task(self.talk_to(other))
-                await self.keep_time()
+                tasks.create_task(self.propose_commands())
+                await self.hold_elections()
 
     def save(self) -> None:
         self.disk.term = self.term
@@ -170,17 +171,15 @@ class Server:
 
     # -- Candidates and leaders
 
-    async def keep_time(self) -> None:
+    async def hold_elections(self) -> None:
         loop = asyncio.get_running_loop()
         self.put_off_election()
         while True:
-            if self.role == "leader":
-                await asyncio.sleep(self.uniform(*BETWEEN_COMMANDS))
-                self.propose()
-                continue
             election_at = self.election_at
             await asyncio.sleep(election_at - loop.time())
-            if self.role != "leader" and self.election_at == election_at:
+            if self.role == "leader":
+                self.put_off_election()
+            elif self.election_at == election_at:
                 self.stand()
 
     def stand(self) -> None:
@@ -201,10 +200,14 @@ class Server:
             peer.match_index = 0
             peer.has_news.set()
 
-    def propose(self) -> None:
-        if self.role == "leader":
-            self.log += (Entry(self.term, f"{self.name}{len(self.log)}"),)
-            self.save()
+    async def propose_commands(self) -> None:
+        while True:
+            await asyncio.sleep(self.uniform(*BETWEEN_COMMANDS))
+            if self.role == "leader":
+                self.log += (Entry(self.term, f"{self.name}{len(self.log)}"),)
+                self.save()
+                for peer in self.peers.values():
+                    peer.has_news.set()
 
     async def talk_to(self, other: str) -> None:
         peer = self.peers[other]
@@ -230,7 +233,7 @@ class Server:
 
     def on_reply(self, peer: Peer, request: Request, reply: Reply) -> None:
         self.see_term(reply.term)
-        if request.term != self.term:
+        if request.term != self.term or self.role == "follower":
             return
         if request.verb == "vote":
             peer.vote = reply.agrees
