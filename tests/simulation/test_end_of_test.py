@@ -220,6 +220,27 @@ def test_a_paused_actor_runs_its_hook_in_the_final_stop() -> None:
     assert type(run.error) is NameError
 
 
+@pytest.mark.parametrize("is_stopped_by_test", [False, True])
+def test_a_partition_does_not_hold_up_a_shutdown(*, is_stopped_by_test: bool) -> None:
+    times: list[float] = []
+
+    class Node(Actor[None]):
+        def on_receive(self, message: None) -> None:
+            pass
+
+        def on_stopped(self) -> None:
+            times.append(asyncio.get_running_loop().time())
+
+    async def scenario(sim: Simulation) -> None:
+        one, other = [await sim.system.spawn(Node) for _ in range(2)]
+        sim.partition([one], [other])
+        if is_stopped_by_test:
+            await sim.system.shutdown()
+
+    assert simulate(scenario).ok
+    assert times == [0, 0]
+
+
 def test_allow_excuses_an_exception_in_on_stopped() -> None:
     def scenario(sim: Simulation) -> None:
         sim.allow(KeyError)
