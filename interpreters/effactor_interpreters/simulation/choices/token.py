@@ -102,7 +102,7 @@ class Recording:
         _varint(data, len(self.script.faults))
         for fault in self.script.faults:
             _varint(data, RECORDED_KINDS.index(fault.kind))
-            _varint(data, _PLACES.index(fault.place))
+            _varint(data, _PLACES.index(fault.place) + len(_PLACES) * fault.is_exempt)
             # Add 1 to `lasting`, because it is -1 for a permanent fault and varints are unsigned.
             numbers = fault.at, fault.events, fault.message, fault.lasting + 1, fault.default
             for number in numbers:
@@ -185,13 +185,17 @@ def _read(reader: _TokenReader, scenario: str | None) -> Recording | None:
     faults: list[RecordedFault] = []
     for _ in range(reader.varint()):
         kind = RECORDED_KINDS[reader.varint()]
-        place = _PLACES[reader.varint()]
+        exemption, place = divmod(reader.varint(), len(_PLACES))
         at, events, message, lasting, default = (reader.varint() for _ in range(5))
         target = reader.text()
         detail = reader.text()
         fault = RecordedFault(
-            kind, target, place, at, events, message, detail, lasting - 1, default
+            kind, target, _PLACES[place], at, events, message, detail, lasting - 1, default
         )
+        if exemption > 1:
+            raise ValueError(exemption)
+        if exemption:
+            fault = replace(fault, is_exempt=True)
         if kind == "clock":
             skew, drift = map(float, detail.split(" "))
             # Validate the clock, because a token is untrusted input. A drift of -1 would cause a

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from effactor._internal.context_managers import contextmanager
 from effactor.faults._budget import Situation
 from effactor.faults._fault import Kind, Recorded
 from effactor_interpreters.fibers.synchronous import SECOND
@@ -18,7 +19,7 @@ from effactor_interpreters.simulation.faults.events import (
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Generator, Sequence
 
     from effactor_interpreters.simulation.choices.conditions import Conditions
     from effactor_interpreters.simulation.faults.crashes import Crashes
@@ -32,6 +33,7 @@ class FaultBudget:
     Attributes:
         permitted: The fault kinds that the search may choose.
         is_closed: Whether the run's fault phase has ended, so that no more faults are chosen.
+        suspensions: How many blocks of `sim.no_faults()` are open.
     """
 
     def __init__(
@@ -45,6 +47,7 @@ class FaultBudget:
     ) -> None:
         self.permitted: frozenset[Kind] = frozenset(conditions.chosen)
         self.is_closed: bool = False
+        self.suspensions: int = 0
         self._state = state
         self._history = history
         self._crashes = crashes
@@ -56,20 +59,29 @@ class FaultBudget:
         self._allowed: dict[tuple[Kind, ...], list[Kind]] = {}
 
     @property
-    def is_used_up(self) -> bool:
-        """Whether the search can no longer choose any fault."""
-        return self.is_closed or not self.permitted or self._left == 0
+    def allows_none(self) -> bool:
+        """Whether the search cannot choose any fault now."""
+        return self.is_closed or self.suspensions > 0 or not self.permitted or self._left == 0
+
+    @contextmanager
+    def suspended(self) -> Generator[None]:
+        """Within the `with` block, the budget allows no fault."""
+        self.suspensions += 1
+        try:
+            yield
+        finally:
+            self.suspensions -= 1
 
     def allows(self, kind: Kind) -> bool:
         """Return whether the budget allows one more fault of this kind."""
-        if kind not in self.permitted or self.is_used_up:
+        if kind not in self.permitted or self.allows_none:
             return False
         most = None if self._faults is None else self._faults._most.get(kind)
         return most is None or self._spent.get(kind, 0) < most
 
     def allowed(self, kinds: tuple[Kind, ...]) -> Sequence[Kind]:
         """Return those of *kinds* of which the budget allows one more fault."""
-        if self.is_closed:
+        if self.allows_none:
             return ()
         if kinds not in self._allowed:
             self._allowed[kinds] = [kind for kind in kinds if self.allows(kind)]
@@ -89,6 +101,10 @@ class FaultBudget:
         self._spent[kind] = self._spent.get(kind, 0) + 1
         self._allowed.clear()
 
+    def down(self) -> frozenset[str]:
+        """Return the actors and replicas that do not work now, as `recoverable` sees them."""
+        return frozenset((*self._crashes.crashed, *self._state.down(), *self._replicas.down()))
+
     def is_recoverable(self, fault: RecordedFault) -> bool:
         """Ask the user's `recoverable` whether the system can be expected to survive a fault."""
         recoverable = None if self._faults is None else self._faults.recoverable
@@ -96,7 +112,7 @@ class FaultBudget:
         if recoverable is None or kind == "heal":
             return True
         crashes = self._crashes
-        down = frozenset((*crashes.crashed, *self._state.down(), *self._replicas.down()))
+        down = self.down()
         if kind == "partition":
             down |= NetworkPartition.read(fault.detail).minority()
         elif kind in {"crash", "pause", *REPLICA_FAULTS}:

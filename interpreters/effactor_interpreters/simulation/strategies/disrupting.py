@@ -41,6 +41,12 @@ _LOWEST_RATE: Final = 2
 _HIGHEST_RATE: Final = 30
 """The mean number of disruptions in as many steps as the first run had, drawn on a log scale."""
 
+_SHORTEST_MEAN_WAIT: Final = 4
+"""In steps. It lowers the rate in a short test, whose disruptions would otherwise pile up."""
+
+_TAKEN_SHARE: Final = 0.5
+"""The probability that a due fault takes an offer. So even unlimited faults let a retry through."""
+
 _MOST_DISRUPTIONS: Final = 100
 """A run with unlimited faults calms down after so many disruptions, so that it can end."""
 
@@ -75,7 +81,8 @@ class _Disruptor:
         uniform = self._uniform = random.Random(seed).random
         possible = [*kinds, None]  # None stands for holding messages back
         self._kinds = [kind for kind in possible if uniform() < _KEPT_KINDS_SHARE] or possible
-        self._mean_wait = steps / (_LOWEST_RATE * (_HIGHEST_RATE / _LOWEST_RATE) ** uniform())
+        rate = _LOWEST_RATE * (_HIGHEST_RATE / _LOWEST_RATE) ** uniform()
+        self._mean_wait = max(_SHORTEST_MEAN_WAIT, steps / rate)
         # Without a calm beginning, a high rate would always spend the budget while the test starts.
         self._wait = steps * uniform() ** 2
         self._disruptions = 0
@@ -104,7 +111,9 @@ class _Disruptor:
 
     def fault(self, offers: Sequence[FaultEvent]) -> int | None:
         """Return the index of an offer whose kind is due, or None. See `ChoiceLog.fault`."""
-        for kind in self._due if offers else ():
+        if not (offers and self._due and self._uniform() < _TAKEN_SHARE):
+            return None
+        for kind in self._due:
             fitting = [index for index, offer in enumerate(offers) if offer.fault_kind == kind]
             if fitting:
                 self._due.remove(kind)
