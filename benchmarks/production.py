@@ -15,7 +15,17 @@ from benchmarks.asks import one_by_one
 from benchmarks.classic import ClassicActor, Direct, stop_all
 from benchmarks.measuring import Case, Effort, Row, compare, overhead, speedup
 from benchmarks.tells import BURST, awaited_bursts
-from effactor import ActorRef, ActorSystem, MemoryMailbox, Middleware, pool
+from effactor import (
+    ActorRef,
+    ActorSystem,
+    Do,
+    MemoryMailbox,
+    Middleware,
+    free_ask,
+    free_tell,
+    pool,
+    program,
+)
 
 TOPIC = "production"
 
@@ -73,6 +83,15 @@ def layered() -> Direct:
     return Direct(layer)
 
 
+@program
+def free_bursts(ref: ActorRef[Any], rounds: int) -> Do[None, Any]:
+    message = Get(1)
+    for _ in range(rounds):
+        for _ in range(BURST - 1):
+            yield from free_tell(ref, message)
+        yield from free_ask(ref, message)
+
+
 async def rows(effort: Effort) -> list[Row]:
     async with ActorSystem("production") as system:
         return [
@@ -119,14 +138,22 @@ async def configured(effort: Effort, system: ActorSystem) -> list[Row]:
         await stop_all([other])
         return overhead(TOPIC, f"{kind}: ask", measured, "ours", "classic")
 
-    async def tells(kind: str, ref: ActorRef[Any], other: ClassicActor, baseline: float) -> Row:
+    async def tells(
+        what: str, ours: Callable[[], Awaitable[None]], other: ClassicActor, baseline: float
+    ) -> Row:
         measured = await compare(
             effort,
-            Case("ours", rounds * BURST, lambda: awaited_bursts(ref.tell, ref.ask, rounds)),
+            Case("ours", rounds * BURST, ours),
             Case("classic", rounds * BURST, lambda: awaited_bursts(other.tell, other.ask, rounds)),
         )
         await stop_all([other])
-        return overhead(TOPIC, f"{kind}: tell", measured, "ours", "classic", baseline)
+        return overhead(TOPIC, what, measured, "ours", "classic", baseline)
+
+    def awaited(ref: ActorRef[Any]) -> Callable[[], Awaitable[None]]:
+        return lambda: awaited_bursts(ref.tell, ref.ask, rounds)
+
+    def in_a_program(ref: ActorRef[Any]) -> Callable[[], Awaitable[None]]:
+        return lambda: system.run_free(free_bursts(ref, rounds))
 
     bounded = await system.spawn(Awaited, mailbox=MemoryMailbox(ROOM))
     with_layer = await system.spawn(Awaited, middlewares=[Layer()])
@@ -134,9 +161,11 @@ async def configured(effort: Effort, system: ActorSystem) -> list[Row]:
     return [
         await asks("MemoryMailbox(1000)", bounded, Bounded(get, ROOM)),
         await asks("one middleware", with_layer, layered()),
-        await tells("one middleware", with_layer, layered(), 4.0),
+        await tells("one middleware: tell", awaited(with_layer), layered(), 4.0),
+        await tells("one middleware: free_tell", in_a_program(with_layer), layered(), 5.9),
         await asks("pool(C, 4)", pooled, Pooled(get)),
-        await tells("pool(C, 4)", pooled, Pooled(get), 2.6),
+        await tells("pool(C, 4): tell", awaited(pooled), Pooled(get), 2.6),
+        await tells("pool(C, 4): free_tell", in_a_program(pooled), Pooled(get), 4.4),
     ]
 
 

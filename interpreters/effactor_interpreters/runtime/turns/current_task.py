@@ -97,6 +97,7 @@ class _Swapping:
 
     def __init__(self) -> None:
         self.get: Any = asyncio.current_task
+        self.swap: Any = _Swapping._swap  # sets the current task, and returns the one before
 
 
 current_tasks: Any = _Swapping()

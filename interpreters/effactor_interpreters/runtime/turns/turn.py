@@ -69,15 +69,11 @@ _STARTED_COROUTINE: Final = SimpleNamespace(
 
 def as_task(task: object, loop: AbstractEventLoop, function: Callable[[A], R], argument: A) -> R:
     """Call `function(argument)` with *task* installed as asyncio's current task."""
-    previous = current_tasks.get(loop)
-    current_tasks[loop] = task
+    previous = current_tasks.swap(loop, task)
     try:
         return function(argument)
     finally:
-        if previous is None:
-            del current_tasks[loop]
-        else:
-            current_tasks[loop] = previous
+        current_tasks.swap(loop, previous)
 
 
 class Waiter(Protocol):
@@ -309,7 +305,12 @@ class TurnTaker(Generic[S]):
         if system.on_turn_change is not None:  # not `_change_state`, because every ask comes here
             system.on_turn_change(self)
         try:
-            waited = self.variables.run(as_task, self, system.loop, driver.send, request)
+            # This is `as_task` written out, because its call would make each ask a tenth slower.
+            previous = current_tasks.swap(system.loop, self)
+            try:
+                waited = self.variables.run(driver.send, request)
+            finally:
+                current_tasks.swap(system.loop, previous)
         except BaseException as error:
             # The exception has ended the driver's generator, so the driver cannot be reused. Put a
             # replacement into the pool.
