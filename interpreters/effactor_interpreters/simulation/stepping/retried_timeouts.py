@@ -24,6 +24,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from datetime import timedelta
+from operator import attrgetter
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from effactor.actors._errors import AskTimeout
@@ -53,6 +54,8 @@ if TYPE_CHECKING:
 
 _LAST_FORCED_ATTEMPT: Final = 3
 """We force no timeout after this attempt of a retry, because a schedule may never end."""
+
+_IS_PAUSE: Final = attrgetter("is_pause")
 
 
 class RunInconclusive(BaseException):
@@ -125,7 +128,9 @@ class RetriedTimeouts:
         """
         timers = self.pending()
         # A test sleeps in order to let work finish, so the next attempt must begin before it wakes.
-        until = min([until, *(each.when for each in self._timers.pending() if each.is_pause)])
+        pause = self._timers.first_that(_IS_PAUSE)
+        if pause is not None:
+            until = min(until, pause.when)
         # An ask that times out before it arrives is discarded, which only uses up an attempt.
         undelivered = set(self._fibers_with_undelivered_asks())
         return [

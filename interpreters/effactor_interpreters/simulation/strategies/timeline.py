@@ -139,7 +139,7 @@ class Timeline:
     def __init__(self) -> None:
         self.entries: list[TimelineEntry] = []
         self.max_delay: float = 0
-        self._timers_set: Counter[TimerKind] = Counter()
+        self._timers_set: Counter[tuple[str, type[str]]] = Counter()
         self._events_before: list[int] = []  # how many events were created before each step
         self._counts: Counter[Series] = Counter()
         self._has_packets = False
