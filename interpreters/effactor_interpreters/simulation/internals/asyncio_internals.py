@@ -315,11 +315,9 @@ class _Locked:
     def __init__(self, note_holder: Callable[[asyncio.Lock], None]) -> None:
         self._note_holder = note_holder
 
-    def __get__(self, lock: asyncio.Lock, _owner: object = None) -> bool:
-        return cast("bool", vars(lock)["_locked"])
-
+    # Without `__get__`, Python reads the value directly from the lock's dict.
     def __set__(self, lock: Any, is_locked: bool) -> None:  # noqa: FBT001
-        vars(lock)["_locked"] = is_locked
+        lock.__dict__["_locked"] = is_locked
         if is_locked:
             self._note_holder(lock)
 
@@ -360,6 +358,8 @@ class OpenLoop(asyncio.SelectorEventLoop):
     slow_callback_duration: float = 0.1
     _closed = False
     _debug = False
+    # Each handle and each future calls this, so we avoid a method in Python. `bool()` is False.
+    get_debug: Any = staticmethod(bool)
     _task_factory = None
     _exception_handler = None
     _current_handle = None
@@ -399,6 +399,7 @@ class OpenLoop(asyncio.SelectorEventLoop):
     @override
     def set_debug(self, enabled: bool) -> None:
         self._debug = enabled
+        self.get_debug = partial(bool, enabled)
 
     def _timer_handle_cancelled(self, handle: asyncio.TimerHandle) -> None:
         self.on_timer_cancelled(handle)

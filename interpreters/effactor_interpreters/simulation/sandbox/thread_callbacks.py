@@ -35,9 +35,14 @@ if TYPE_CHECKING:
 
 @final
 class ThreadCallbacks:
-    """The callbacks of threads that have yet to run, and the messages that wait behind them."""
+    """The callbacks of threads that have yet to run, and the messages that wait behind them.
+
+    Attributes:
+        is_used: Whether there has been any in this run.
+    """
 
     def __init__(self) -> None:
+        self.is_used: bool = False
         self._waiting: list[SimulatedHandle] = []
 
     def waiting(self) -> list[SimulatedHandle]:
@@ -50,6 +55,7 @@ class ThreadCallbacks:
         turn = turn_of_thread()
         handle.may_be_passed = turn is not None and may_have_run(turn.cell)
         self._waiting.append(handle)
+        self.is_used = True
 
     def discard(self, handle: SimulatedHandle) -> None:
         self._waiting = [each for each in self._waiting if each is not handle]
@@ -70,6 +76,7 @@ class ThreadCallbacks:
             for each in waiting:
                 each.may_be_passed = not each.keeps_order
         waiting.append(handle)
+        self.is_used = True
         return True
 
     def is_passing(self, function: object, args: tuple[object, ...]) -> bool:

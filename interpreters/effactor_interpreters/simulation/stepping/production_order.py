@@ -129,11 +129,12 @@ class ProductionOrder:
 
     def on_chosen(self, event: SimulatedEvent, *, is_default: bool) -> None:
         """Record the event that is about to happen."""
-        self._events_before_step = self._counters.events
-        if not is_default or self._is_old(event):
+        events = self._events_before_step = self._counters.events
+        number = event.order[1]
+        if not is_default or events - (number or self._position(event)) >= _OLD_AGE:
             self._starving_since = self._counters.steps
-        if not event.order[1]:
-            self._inbox_positions[event.target] = self._counters.events + 1
+        if not number:
+            self._inbox_positions[event.target] = events + 1
 
     def _is_old(self, event: SimulatedEvent) -> bool:
         return self._counters.events - self._position(event) >= _OLD_AGE

@@ -87,7 +87,11 @@ class _OpenRetry:
 
 
 class RetriedTimeouts:
-    """Offers the timeouts that may be forced, and watches what follows from them."""
+    """Offers the timeouts that may be forced, and watches what follows from them.
+
+    Attributes:
+        has_forced: Whether this run has forced a timeout.
+    """
 
     def __init__(
         self,
@@ -96,6 +100,7 @@ class RetriedTimeouts:
         timers: SimulatedTimers,
         under_way: EventsInFlight,
     ) -> None:
+        self.has_forced: bool = False
         self._clock = clock
         self._record = record
         self._timers = timers
@@ -192,6 +197,7 @@ class RetriedTimeouts:
             self._end_run()
 
     def _force(self, timer: SimulatedTimer) -> None:
+        self.has_forced = True
         handling = self._retried[timer]
         for attempts in handling.given_up:
             self._open.pop(attempts, None)

@@ -43,6 +43,7 @@ class Counters:
         self.origin: int = 0
         self.fiber: Fiber | None = None
         self._counts: dict[str | Key, int] = {}  # how many events each source has caused
+        self._wake_ups: dict[str, int] = {}  # how often each path has been woken
         self._overtime_began = 0  # the step at which the run first reached its step limit
 
     def allow_steps(self, steps: int) -> None:
@@ -78,6 +79,11 @@ class Counters:
         """Make the key prefix *what* unique by appending how many times it has been used."""
         self._counts[what] = number = self._counts.get(what, 0) + 1
         return (*what, number)
+
+    def key_of_wake_up(self, path: str) -> Key:
+        """Return the key for the next wake-up of the task, handler or callback at *path*."""
+        self._wake_ups[path] = number = self._wake_ups.get(path, 0) + 1
+        return (path, "wake", number)
 
     def key_of_effect(self, source: str) -> Key:
         """Return the key for the next event that *source* causes.
