@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import sys
 import types
-from collections.abc import Iterator, Mapping
+from collections.abc import Container, Iterator, Mapping
 from contextlib import suppress
 from typing import Any, Final, final, override
 
@@ -24,6 +24,30 @@ LAZY_NAMES: Final[set[str]] = getattr(sys, "lazy_modules", set[str]())
 def resolving(variables: Mapping[str, Any]) -> Mapping[str, Any]:
     """Return a view of a module's *variables* in which a lazy import has its value."""
     return _ResolvingView(variables) if HAS_LAZY_IMPORTS else variables
+
+
+def lazy_target(value: object) -> str:
+    """Return the dotted name that a placeholder stands for, or "" for any other value.
+
+    This imports nothing. Only the `repr` of a placeholder, `<lazy_import 'a.b'>`, has the name.
+    """
+    return repr(value).split("'")[1] if type(value) is _PLACEHOLDER else ""
+
+
+def import_eagerly(packages: Container[str]) -> None:
+    """Undo `-X lazy_imports=all` for the loaded modules of *packages* and all that they load."""
+    if not HAS_LAZY_IMPORTS or vars(sys)["get_lazy_imports"]() != "all":
+        return
+    done: set[str] = set()
+    while left := [name for name in list(sys.modules) if name not in done]:
+        done.update(left)
+        for name in left:
+            module = sys.modules.get(name)
+            if name.partition(".")[0] in packages and module is not None:
+                for variable, value in list(vars(module).items()):
+                    if type(value) is _PLACEHOLDER:
+                        with suppress(Exception):
+                            getattr(module, variable)
 
 
 @final

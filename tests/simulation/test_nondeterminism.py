@@ -14,7 +14,7 @@ import pytest
 from simulation.auditing import auditing
 
 from effactor import Actor, Do, free_ask, free_tell, handler, program
-from effactor.errors import NonDeterminism, Violation
+from effactor.errors import EscapedEffect, NonDeterminism, Violation
 from effactor.interpreters import Simulation, explore
 from effactor_interpreters.simulation.exploration import audit
 from effactor_interpreters.simulation.exploration.audit import ADDRESS, CHANCE, CLOCK, ORDER
@@ -88,6 +88,7 @@ def test_the_first_step_that_differs_and_its_likely_cause_are_named(name: str) -
     function, likely = CAUSES[name]
 
     def scenario(sim: Simulation) -> None:
+        sim.allow(EscapedEffect)
         echo = sim.spawn(Echo, "echo")
         sim.run(free_ask(echo, "before"))
         sim.run(free_ask(echo, function()))

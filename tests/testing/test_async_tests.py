@@ -74,6 +74,28 @@ def test_made():
 
 
 @pytest.mark.search
+def test_all_schedules_share_a_tmp_path_that_is_looked_up_by_name(session: Session) -> None:
+    body = """
+import asyncio
+folders = []
+
+@pytest.fixture
+def backend(request):
+    return request.getfixturevalue("tmp_path")
+
+@pytest.mark.explore(schedules=3)
+@pytest.mark.parametrize("n", [1, 2])
+async def test_rows(backend, n):
+    folders.append(backend)
+    (backend / "rows").mkdir()
+    await asyncio.gather(asyncio.sleep(1), asyncio.sleep(1))
+
+def test_folders(): assert len(folders) > len(set(folders)) == 2
+"""
+    session(body).assert_outcomes(passed=3)
+
+
+@pytest.mark.search
 def test_each_schedule_of_a_test_case_of_unittest_has_a_new_instance(session: Session) -> None:
     body = """
 import asyncio, unittest

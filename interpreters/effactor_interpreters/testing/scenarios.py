@@ -275,6 +275,7 @@ def fixtures(item: Internals, sim: Simulation, call: _Caller) -> Generator[None]
         _end_sim_fixture(item, sim, of_fixtures)
     except BaseException as error:
         failed = error
+    _share_tmp_path(item, state.stack[item][0], shared[0])
     try:
         call(partial(state.teardown_exact, item.parent))
     except BaseException as error:
@@ -301,8 +302,22 @@ def _end_sim_fixture(item: Internals, sim: Simulation, of_fixtures: list[System]
     sim._end_before_teardown(systems)
 
 
+def _share_tmp_path(item: Internals, of_run: list[Internals], shared: list[Internals]) -> None:
+    """Keep a `tmp_path` that this run has looked up by name, for the later runs of the test.
+
+    pytest has added its teardown to the finalizers *of_run*. We move it to the *shared* ones.
+    """
+    definition = item._request._fixture_defs.get("tmp_path")
+    if definition is None:
+        return
+    for finalizer in list(of_run):
+        if getattr(finalizer, "func", None) == definition.finish:
+            of_run.remove(finalizer)
+            shared.append(finalizer)
+
+
 def _empty_tmp_path(item: Internals) -> None:
-    if "tmp_path" not in item.fixturenames:
+    if "tmp_path" not in item._request._fixture_defs:
         return
     for path in item._request.getfixturevalue("tmp_path").iterdir():
         if path.is_dir() and not path.is_symlink():

@@ -14,7 +14,9 @@ simulated network. The modules here are for the rest:
 * `psycopg2`: uses the same relays
 * `django`: its connections are per run, and its async views use the simulated loop
 * `uvicorn`: an idle web server lets virtual time skip
-* `refused`: other drivers in C, which would reach their server unnoticed; Starlette's `TestClient`
+* `refused`: other drivers in C, which would reach their server unnoticed; Starlette's `TestClient`;
+  other interpreters
+* `time_travel`: a test sees the date that freezegun or time-machine has set, or fails
 
 Does not belong here: the protocols of Postgres and Redis (they are in `servers`); other
 patches of the standard library (they are in `sandbox`).

@@ -16,6 +16,7 @@ from effactor_interpreters.simulation.drivers import (
     refused,
     shared_clients,
     sqlite_locks,
+    time_travel,
     uvicorn,
 )
 
@@ -29,11 +30,14 @@ _INSTALLERS: Final[dict[str, Callable[[Patches, ModuleType], None]]] = {
     "anyio._backends._asyncio": anyio.install,
     "asgiref.sync": django.install_asgiref,
     "asyncpg": shared_clients.install_asyncpg,
+    "concurrent.futures.interpreter": refused.install_interpreter_pool,
+    "concurrent.interpreters": refused.install_interpreters,
     "django.db": django.install,
     "django.db.backends.postgresql.base": django.install_postgres,
     "django.db.backends.sqlite3.base": django.install_sqlite,
     "django.db.transaction": django.install_transactions,
     "django.utils.asyncio": django.install_guard,
+    "freezegun.api": time_travel.install_freezegun,
     "psycopg": libpq.install,
     "psycopg2": psycopg2.install,
     "psycopg2.pool": psycopg2.install_pools,
@@ -42,6 +46,7 @@ _INSTALLERS: Final[dict[str, Callable[[Patches, ModuleType], None]]] = {
     "sqlalchemy": shared_clients.install_sqlalchemy,
     "sqlite3": sqlite_locks.install,
     "starlette.testclient": refused.install_test_client,
+    "time_machine": time_travel.install_time_machine,
     "uvicorn.server": uvicorn.install,
     **dict.fromkeys(refused.REACHING_CALLS, refused.install),
 }

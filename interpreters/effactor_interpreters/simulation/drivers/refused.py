@@ -47,6 +47,25 @@ def _refuse(driver: str, /, *_args: object, **_kwargs: object) -> NoReturn:
     raise escape(f"the driver {driver}", _ADVICE)
 
 
+def install_interpreters(patches: Patches, interpreters: ModuleType) -> None:
+    """Refuse to run code in another interpreter, which has its own, unpatched modules."""
+    for name in ("exec", "call", "call_in_thread"):
+        refuse = partial(_refuse_interpreter, f"Interpreter.{name}")
+        patches.put_inside(current_connections, interpreters.Interpreter, name, refuse)
+
+
+def install_interpreter_pool(patches: Patches, pools: ModuleType) -> None:
+    """Refuse `InterpreterPoolExecutor`, which would inherit our simulated pool of threads."""
+    refuse = partial(_refuse_interpreter, "InterpreterPoolExecutor.submit")
+    patches.put_inside(current_connections, pools.InterpreterPoolExecutor, "submit", refuse)
+
+
+def _refuse_interpreter(call: str, /, *_args: object, **_kwargs: object) -> NoReturn:
+    raise escape(
+        call, "another interpreter has the real clock; use a thread or a fake in the test instead"
+    )
+
+
 def install_test_client(patches: Patches, testclient: ModuleType) -> None:
     """Refuse Starlette's `TestClient`, which runs the application on a second event loop.
 

@@ -31,7 +31,7 @@ from effactor._internal.quoting import quoted
 from effactor.programs._names import format_value
 from effactor_interpreters.current_test import UnusedFake
 from effactor_interpreters.simulation.choices.script import FollowingChoices
-from effactor_interpreters.simulation.errors import NonDeterminism
+from effactor_interpreters.simulation.errors import EscapedEffect, NonDeterminism
 from effactor_interpreters.simulation.exploration.helper_process import HelperProcess
 from effactor_interpreters.simulation.exploration.search_loop import (
     FailedRun,
@@ -117,6 +117,7 @@ class _Failure(NamedTuple):
     @staticmethod
     def of(failed: FailedRun) -> _Failure:
         unstable = failed.unstable
+        assert not isinstance(unstable, EscapedEffect)  # only the first run is watched for clocks
         if unstable is not None:
             texts = unstable.expected, unstable.found, unstable.where, unstable.likely
             unstable = NonDeterminism(*map(plain_text, texts))

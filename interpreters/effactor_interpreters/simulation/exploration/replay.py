@@ -32,11 +32,13 @@ from effactor_interpreters.simulation.scenario.arguments import (
     check_count,
     scenario_name,
 )
+from effactor_interpreters.simulation.scenario.real_clock import ClockCalls
 from effactor_interpreters.simulation.scenario.run import (
     MAX_STEPS,
     Scenario,
     Setup,
     SimulatedRun,
+    escape_to_real_clock,
     warn_unless_read,
 )
 from effactor_interpreters.simulation.scenario.simulation import Simulation
@@ -156,7 +158,12 @@ def replay_checked(
             setup.warm_up()
         # Even in guided mode, try a strict replay first. If the code is unchanged, that gives
         # exactly the recorded run.
-        run = again(ScriptChooser(script, "strict"))
+        clock_calls = ClockCalls()
+        with clock_calls.watching():
+            run = again(ScriptChooser(script, "strict"))
+        if run.error is None and (escape := escape_to_real_clock(run, clock_calls)):
+            run.error = escape
+            return run
         mismatch = _mismatch(run, recording, is_command_line=is_command_line)
         if mismatch is None:
             return run

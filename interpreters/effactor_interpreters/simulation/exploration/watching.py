@@ -10,13 +10,13 @@ from typing import TYPE_CHECKING, Any, Final
 from effactor.programs._errors import Livelock
 from effactor_interpreters.simulation.choices.script import Chooser, ScriptChooser
 from effactor_interpreters.simulation.choices.token import decode
-from effactor_interpreters.simulation.errors import NonDeterminism
+from effactor_interpreters.simulation.errors import EscapedEffect, NonDeterminism
 from effactor_interpreters.simulation.exploration.interruption import SearchInterrupted
 from effactor_interpreters.simulation.exploration.trials import without_gc
 from effactor_interpreters.simulation.reports.observed_steps import ObservedRun
 from effactor_interpreters.simulation.reports.observer import Focus, StepObserver
 from effactor_interpreters.simulation.sandbox.guard import guarded
-from effactor_interpreters.simulation.scenario.real_clock import ClockCalls, has_note_of_real_clock
+from effactor_interpreters.simulation.scenario.real_clock import ClockCalls
 from effactor_interpreters.simulation.scenario.run import Setup, SimulatedRun
 from effactor_interpreters.simulation.workflows.steering import Tracking
 
@@ -64,7 +64,7 @@ def note_clock_calls(failing: SimulatedRun[Any], program: Any, max_steps: int) -
     error = failing.error
     assert error is not None
     # The audit that has found a `NonDeterminism` looks for a real clock itself.
-    is_explained = isinstance(error, NonDeterminism) or has_note_of_real_clock(error)
+    is_explained = isinstance(error, NonDeterminism | EscapedEffect)
     if is_explained or isinstance(error, Livelock) or failing.steps > _LONGEST_FULL_TRACE:
         return
     recording = decode(failing.token, None)

@@ -37,6 +37,7 @@ from traceback import walk_tb
 from types import BuiltinFunctionType, CodeType, FunctionType, ModuleType
 from typing import TYPE_CHECKING, Any, Final, Self, override
 
+from effactor._internal.lazy_imports import lazy_target
 from effactor._internal.quoting import class_of
 from effactor_interpreters.fibers.diagnosis.user_code import is_stdlib_or_effactor, is_user_file
 
@@ -220,7 +221,7 @@ def _package_of(value: Any) -> str:
     """Return the top-level package of a module, class or function, or "" for other values."""
     # `isinstance` and normal attribute access would evaluate lazy objects and lazy modules.
     kind = class_of(value)
-    name: object = None
+    name: object = lazy_target(value)
     if kind is FunctionType or kind is BuiltinFunctionType:
         name = value.__module__
     elif issubclass(kind, type):

@@ -31,10 +31,12 @@ import subprocess
 import sys
 import threading
 from contextlib import ExitStack
+from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, NoReturn
+from typing import TYPE_CHECKING, Any, Final, NoReturn
 
 from effactor._internal.context_managers import contextmanager
+from effactor._internal.lazy_imports import import_eagerly
 from effactor._internal.private_names import PYTHON, Defined, PrivateNames
 from effactor_interpreters.fibers.diagnosis.user_code import is_stdlib_or_effactor
 from effactor_interpreters.runtime.threads import loop_thread
@@ -77,6 +79,10 @@ _PROCESSES: Final = (
     *("system", "fork", "forkpty", "posix_spawn", "posix_spawnp"),
     *("execv", "execve", "_exit", "kill", "killpg"),
 )
+_TIMERS: Final = ("create", "settime", "settime_ns", "gettime", "gettime_ns")
+_WITH_REAL_FUNCTIONS: Final = ("effactor", "effactor_interpreters", "queue", "random", "threading")
+"""The packages that save real functions when they are imported, which must precede the patches."""
+
 _HYPOTHESIS: Final = os.path.join("site-packages", "hypothesis", "")  # noqa: PTH118 - of a text
 
 
@@ -124,17 +130,20 @@ def _ignore_wakeup_fd(_record: object, /, _fd: int, **_options: object) -> int:
     return -1
 
 
-class Campaign(NamedTuple):
+@dataclass(slots=True)
+class Campaign:
     """The state that a series of runs shares, for example all runs of one `explore` call.
 
     Attributes:
         closing: Cleanups that run after the last run, before the patches are undone.
         thread: The id of the thread that has begun the runs.
+        begins_at: The date that a library has set around the runs, as from `time.time_ns`.
     """
 
     patches: Patches
     closing: ExitStack
     thread: int
+    begins_at: int | None = None
 
 
 _installed: list[Campaign] = []
@@ -168,6 +177,7 @@ def guarded() -> Generator[None]:
     with _campaigns, ExitStack() as undo:
         is_outermost = not _installed
         if is_outermost:
+            import_eagerly(_WITH_REAL_FUNCTIONS)
             check_asyncio()
             patches = Patches()
             undo.callback(patches.undo)
@@ -175,6 +185,7 @@ def guarded() -> Generator[None]:
             _installed.append(Campaign(patches, undo, threading.get_ident()))
             undo.callback(_installed.pop)
             undo.callback(random.setstate, random.getstate())
+            undo.enter_context(time_and_random.separate_uuid_timestamps())
         try:
             yield
         except debugger.DebuggerQuit as interrupt:
@@ -210,7 +221,10 @@ def _install(patches: Patches) -> None:
         patches.put_inside(current_record, signal, "set_wakeup_fd", _ignore_wakeup_fd)
     refuse(multiprocessing.process.BaseProcess, "start", "Process.start")
     refuse(subprocess.Popen, "__init__", "subprocess.Popen")
-    refuse(_thread, "start_new_thread", "start_new_thread")
+    for name in ("start_new", "start_new_thread", "start_joinable_thread"):
+        refuse(_thread, name, name)
+    for name in _TIMERS:
+        refuse(os, f"timerfd_{name}")
     refuse(concurrent.futures.ProcessPoolExecutor, "submit")
     refuse(asyncio, "run", advice=AWAIT_IT)
     refuse(asyncio.Runner, "run", advice=AWAIT_IT)
@@ -261,7 +275,7 @@ def outside_simulation() -> Generator[None]:
     """Run the block with real clocks and sockets, and without a running event loop."""
     outer = switch_loop(None)
     try:
-        with moved_to(None):
+        with moved_to(None), time_and_random.separate_uuid_timestamps():
             yield
     finally:
         switch_loop(*outer)

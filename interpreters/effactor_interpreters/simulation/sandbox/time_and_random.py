@@ -30,6 +30,7 @@ from functools import lru_cache, partial, update_wrapper
 from hashlib import sha512
 from typing import TYPE_CHECKING, Any, Final, final, override
 
+from effactor._internal.context_managers import contextmanager
 from effactor._internal.private_names import PYTHON, Defined, PrivateNames, Used
 from effactor_interpreters.simulation.internals.current import is_simulated
 from effactor_interpreters.simulation.internals.patches import Patches
@@ -39,6 +40,7 @@ from effactor_interpreters.simulation.sandbox.impure_bodies import (
     SLEEP,
     refuse_in_durable_body,
 )
+from effactor_interpreters.simulation.sandbox.threads.calls import as_seconds
 from effactor_interpreters.simulation.sandbox.threads.scheduler import (
     SimulatedThreads,
     current_threads,
@@ -47,6 +49,7 @@ from effactor_interpreters.simulation.world.actor_clocks import current_clocks
 from effactor_interpreters.simulation.world.randomness import current_randomness
 
 if TYPE_CHECKING:
+    from collections import abc
     from collections.abc import Callable
 
     from effactor_interpreters.simulation.world.actor_clocks import Clocks
@@ -57,7 +60,6 @@ _RANDOM: Final = PrivateNames(
 )
 
 
-_REAL_NOW: Final = vars(dt.datetime)["now"]
 _WALL: Final = getattr(time, "CLOCK_REALTIME", 0)
 
 
@@ -89,8 +91,10 @@ def install(patches: Patches) -> None:
         current_clocks, asyncio.Timeout, "when", partial(_deadline, asyncio.Timeout.when)
     )
     patches.put_inside(current_threads, time, "sleep", _sleep)
-    patches.put_in_c_class(dt.datetime, "now", classmethod(_now))
-    patches.put_in_c_class(dt.datetime, "utcnow", classmethod(_utcnow))
+    patches.put_inside(current_clocks, os, "times", _times)
+    now = _now_or(vars(dt.datetime)["now"])
+    patches.put_in_c_class(dt.datetime, "now", classmethod(now))
+    patches.put_in_c_class(dt.datetime, "utcnow", classmethod(partial(_utcnow, now)))
     patches.put_in_c_class(dt.date, "today", classmethod(_today))
     _install_entropy(patches)
 
@@ -103,6 +107,11 @@ def _of_machine(clocks: Clocks, clock: int) -> float:
 def _of_machine_ns(clocks: Clocks, clock: int) -> int:
     refuse_in_durable_body(CLOCK)
     return clocks.wall_nanoseconds() if clock == _WALL else _nanoseconds(clocks)
+
+
+def _times(clocks: Clocks) -> os.times_result:
+    seconds = _seconds(clocks)
+    return os.times_result((seconds, 0.0, 0.0, 0.0, seconds))
 
 
 def _deadline(real: Any, clocks: Clocks, timeout: asyncio.Timeout) -> Any:
@@ -124,21 +133,25 @@ def _broken_down(real: Any, clocks: Clocks, seconds: float | None = None) -> Any
 
 def _sleep(threads: SimulatedThreads, seconds: float) -> None:
     refuse_in_durable_body(SLEEP)
-    threads.sleep(seconds)
+    threads.sleep(as_seconds(seconds))
 
 
-def _now(cls: type[dt.datetime], tz: dt.tzinfo | None = None) -> dt.datetime:
-    clocks = current_clocks.get()
-    if clocks is None:
-        real: dt.datetime = _REAL_NOW.__get__(None, cls)(tz)
-        return real
-    refuse_in_durable_body(CLOCK)
-    seconds, nanoseconds = divmod(clocks.wall_nanoseconds(), 1_000_000_000)
-    return cls.fromtimestamp(seconds, tz).replace(microsecond=nanoseconds // 1000)
+def _now_or(real: classmethod[dt.datetime, ..., dt.datetime]) -> Callable[..., dt.datetime]:
+    """Return a replacement of `datetime.now` that calls *real* outside of the simulation."""
+
+    def now(cls: type[dt.datetime], tz: dt.tzinfo | None = None) -> dt.datetime:
+        clocks = current_clocks.get()
+        if clocks is None:
+            return real.__get__(None, cls)(tz)
+        refuse_in_durable_body(CLOCK)
+        seconds, nanoseconds = divmod(clocks.wall_nanoseconds(), 1_000_000_000)
+        return cls.fromtimestamp(seconds, tz).replace(microsecond=nanoseconds // 1000)
+
+    return now
 
 
-def _utcnow(cls: type[dt.datetime]) -> dt.datetime:
-    return _now(cls, dt.UTC).replace(tzinfo=None)
+def _utcnow(now: Callable[..., dt.datetime], cls: type[dt.datetime]) -> dt.datetime:
+    return now(cls, dt.UTC).replace(tzinfo=None)
 
 
 def _today(cls: type[dt.date]) -> dt.date:
@@ -166,12 +179,13 @@ _seed_generator: Any = Generator.seed
 
 
 # `uuid` remembers the last timestamp that it used (since Python 3.14 also for versions 6 and 7). We
-# reset these globals so that one run cannot affect the next.
+# reset these globals so that a run affects neither the next run nor the code around it.
 # https://github.com/python/cpython/blob/v3.14.0/Lib/uuid.py
 _UUID_TIMESTAMP_GLOBALS: Final = vars(uuid).keys() & {
     "_last_timestamp",
     "_last_timestamp_v6",
     "_last_timestamp_v7",
+    "_last_counter_v7",
 }
 
 
@@ -222,6 +236,8 @@ def _install_entropy(patches: Patches) -> None:
         if getattr(random, name) == draw.real:
             patches.put(random, name, draw)
     patches.put_inside(current_randomness, uuid, "uuid1", _uuid1)
+    # `uuid6` contains the machine's hardware address, which `getnode` may ask a subprocess for.
+    patches.put_inside(current_randomness, uuid, "getnode", lambda _: _MULTICAST)
     patches.put_inside(
         current_randomness, asyncio, "as_completed", partial(_as_completed, asyncio.as_completed)
     )
@@ -259,6 +275,21 @@ def begin_run(seed: int) -> None:
     # This is a faster, inlined version of `random.seed(text)`.
     _seed_generator(_generator, _seed_of_module(seed))
     _generator.gauss_next = None
+
+
+@contextmanager
+def separate_uuid_timestamps() -> abc.Generator[None]:
+    """Keep the timestamps that `uuid` remembers in the block apart from those around it.
+
+    `uuid` never goes back in time, so otherwise the later of the two clocks would win.
+    """
+    variables = vars(uuid)
+    outer = {name: variables[name] for name in _UUID_TIMESTAMP_GLOBALS}
+    variables.update(dict.fromkeys(outer))
+    try:
+        yield
+    finally:
+        variables.update(outer)
 
 
 def _seed_of_module(seed: int) -> int:

@@ -13,7 +13,7 @@
 * `server_setup`: before a run on real servers, calls `reset`, sets the clock, and keeps other
   searches out of the database
 * `plain_tests`: the thread in which a `def` test without `sim` runs
-* `real_clock`: tells a failing test that it has read the real clock
+* `real_clock`: notices that a test reads the real clock
 * `truth_values`: reads the value of a condition, and refuses one that cannot be false
 
 Does not belong here: many runs (they are in `exploration`); virtual time (that is in `world`);

@@ -1,16 +1,17 @@
-"""Tell a failing test that it has read the real clock, through a function that was saved earlier.
+"""Notice that a test reads the real clock, through a function that was saved earlier.
 
 The simulator replaces the clocks where they are looked up. But `default_factory=datetime.now` or
-`clock=time.monotonic` has stored the real C function before, and correct code then fails, because
-it compares the present with the year 2000. We find such a reading in two ways, each of which sees
-what the other misses:
+`clock=time.monotonic` has stored the real C function before. The code then compares the present
+with the year 2000, so correct code fails, or nothing expires and a bug passes. We find such a
+reading in two ways, each of which sees what the other misses:
 
-* `note_real_times` looks for a moment of the real present among the test's variables. It is cheap,
-  so each failing run gets it. It also sees calls from C, as by pydantic or `functools.partial`.
 * `ClockCalls` sees each call from Python, even if the time was used up in a calculation. It slows a
-  run down, so a search uses it for one rerun of its failure.
+  run down, so a search uses it for the audit of its first run, and for one rerun of its failure.
+  A call by the user's code fails a run that would pass. A failing run gets a note.
+* `note_real_times` looks for a moment of the real present among the test's variables. It is cheap,
+  so each failing run gets it. It also sees calls from C, as by pydantic. It only adds a note.
 
-Both only add a note to an error, and never decide whether a test fails.
+`sys._getframe` is documented: https://docs.python.org/3/library/sys.html#sys._getframe
 
 Rejected: replacing the C function inside the saved object, as time-machine does. Without an
 extension module that takes a callback of `ctypes`, which crashes Python if Ctrl-C interrupts it.
@@ -21,11 +22,11 @@ from __future__ import annotations
 import datetime as dt
 import gc
 import sys
-import threading
 import time
 from collections import deque
+from functools import partial
 from traceback import walk_stack, walk_tb
-from types import BuiltinFunctionType, FrameType, FunctionType, MethodType, ModuleType
+from types import BuiltinFunctionType, CodeType, FrameType, FunctionType, MethodType, ModuleType
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from effactor._internal.context_managers import contextmanager
@@ -34,6 +35,7 @@ from effactor_interpreters.fibers.diagnosis.exception_notes import note
 from effactor_interpreters.fibers.diagnosis.source_lines import line_of
 from effactor_interpreters.fibers.diagnosis.user_code import is_stdlib_or_effactor, is_user_file
 from effactor_interpreters.fibers.synchronous import SECOND
+from effactor_interpreters.simulation.errors import EscapedEffect
 from effactor_interpreters.simulation.internals.current import is_simulated
 
 if TYPE_CHECKING:
@@ -41,14 +43,35 @@ if TYPE_CHECKING:
 
 _NOTE_BEGINS: Final = "the test has read the real clock"
 _ADVICE: Final = (
-    "a function that was saved before the test, as in default_factory=datetime.now, does not "
-    "follow virtual time; save lambda: datetime.now() instead"
+    "a function that was saved before the test, as in default_factory={0}, does not follow "
+    "virtual time; save lambda: {0}() instead"
+)
+_NOTE_WITHOUT_LINE: Final = f"{_NOTE_BEGINS}: {_ADVICE.format('datetime.now')}"
+_OR_ALLOW: Final = "or call sim.allow(EscapedEffect) in the test if it does not depend on that time"
+
+_CLOCKS: Final = frozenset(
+    name + unit
+    for name in (
+        "time",
+        "monotonic",
+        "perf_counter",
+        "process_time",
+        "thread_time",
+        "clock_gettime",
+    )
+    for unit in ("", "_ns")
+)
+_CLOCKS_WITHOUT_ARGUMENTS: Final = frozenset({"asctime", "ctime", "gmtime", "localtime"})
+_CLOCKS_OF_DATETIME: Final = frozenset(
+    # Before Python 3.15, `date.today` calls `time.time`, which we have replaced.
+    ["datetime.now", "datetime.utcnow", *(["date.today"] if sys.version_info >= (3, 15) else [])]
 )
 
-_CLOCKS_OF_TIME: Final = frozenset(
-    name + unit for name in ("time", "monotonic", "perf_counter") for unit in ("", "_ns")
-)
-_CLOCKS_OF_DATETIME: Final = frozenset({"now", "utcnow"})
+_CALLERS_OF_DEFAULTS: Final = frozenset({"sqlalchemy.sql.schema", "django.db.models.fields"})
+"""The modules that call the `default=` of a model's column, on behalf of the model."""
+
+_TOOL_IDS: Final = (4, 3)
+"""The ids of `sys.monitoring` that Python has not reserved for a kind of tool."""
 
 _MAX_VISITED: Final = 2000
 """How many objects `note_real_times` looks at."""
@@ -72,10 +95,6 @@ class RealMoment(NamedTuple):
         return RealMoment(_wall_clock(), _monotonic_clock())
 
 
-def has_note_of_real_clock(error: BaseException) -> bool:
-    return any(text.startswith(_NOTE_BEGINS) for text in notes_of(error))
-
-
 def note_real_times(error: BaseException, actors: Iterable[object], began: RealMoment) -> None:
     """Add a note if an actor, or a variable in the traceback, holds a real time since *began*."""
     ended = RealMoment.now()
@@ -84,7 +103,7 @@ def note_real_times(error: BaseException, actors: Iterable[object], began: RealM
         if is_user_file(frame.f_code.co_filename):
             roots += frame.f_locals.values()
     if any(_is_real_time(value, began, ended) for value in _reachable(roots)):
-        note(error, f"{_NOTE_BEGINS}: {_ADVICE}")
+        note(error, _NOTE_WITHOUT_LINE)
 
 
 def _reachable(roots: Iterable[object]) -> Iterator[object]:
@@ -118,48 +137,84 @@ def _is_real_time(value: object, began: RealMoment, ended: RealMoment) -> bool:
     return any(began.wall <= each.timestamp() <= ended.wall for each in readings)
 
 
+class _ClockCall(NamedTuple):
+    clock: str
+    line: str
+
+
 class ClockCalls:
-    """Notices the first call of a real clock by simulated code."""
+    """Notices the first call of a real clock by simulated code.
+
+    Attributes:
+        has_watched: Whether `watching` has been used.
+    """
 
     def __init__(self) -> None:
-        self._first = ""
+        self.has_watched: bool = False
+        self._by_user: _ClockCall | None = None
+        self._by_library: _ClockCall | None = None
 
     @contextmanager
     def watching(self) -> Generator[None]:
-        """Watch this thread, and those that start in the block. Leave a running profiler alone."""
-        if sys.getprofile() is not None or threading.getprofile() is not None:
+        """Watch all threads. Do nothing if other tools use all free ids of `sys.monitoring`."""
+        self.has_watched = True
+        monitoring = sys.monitoring
+        tool = next((each for each in _TOOL_IDS if monitoring.get_tool(each) is None), None)
+        if tool is None:
             yield
             return
-        threading.setprofile(self._on_event)
-        sys.setprofile(self._on_event)
+        monitoring.use_tool_id(tool, "effactor")
         try:
+            monitoring.register_callback(tool, monitoring.events.CALL, self._on_call)
+            monitoring.set_events(tool, monitoring.events.CALL)
             yield
         finally:
-            sys.setprofile(None)
-            threading.setprofile(None)
+            monitoring.free_tool_id(tool)
 
-    def _on_event(self, frame: FrameType, event: str, function: object) -> None:
-        if event != "c_call" or self._first:
-            return
-        name = _name_of_clock(function)
-        if name and is_simulated() and not is_stdlib_or_effactor(frame.f_code.co_filename):
-            self._first = f"{name} at {line_of(_frame_to_show(frame))}"
+    def _on_call(self, code: CodeType, _offset: int, function: object, argument: object) -> object:
+        if is_stdlib_or_effactor(code.co_filename):
+            return sys.monitoring.DISABLE
+        clock = _name_of_clock(function, has_argument=argument is not sys.monitoring.MISSING)
+        if clock and self._by_user is None and is_simulated():
+            caller = sys._getframe(1)
+            file = code.co_filename
+            if file.startswith("<"):  # generated code, such as the `__init__` of a dataclass
+                file = str(caller.f_globals.get("__file__", file))
+            call = _ClockCall(clock, line_of(_frame_to_show(caller)))
+            if is_user_file(file) or caller.f_globals.get("__name__") in _CALLERS_OF_DEFAULTS:
+                self._by_user = call
+            elif not is_stdlib_or_effactor(file):
+                self._by_library = self._by_library or call
+        return None
+
+    def escape(self) -> EscapedEffect | None:
+        """Return the error for a call by the user's code, if there was one."""
+        if self._by_user is None:
+            return None
+        clock, line = self._by_user
+        advice = f"{_ADVICE.format(clock)}, {_OR_ALLOW}"
+        return EscapedEffect(f"the real clock of {clock}", line, advice)
 
     def add_note_to(self, error: BaseException) -> None:
-        if self._first:
-            note(error, f"{_NOTE_BEGINS}, with {self._first}: {_ADVICE}")
+        if call := self._by_user or self._by_library:
+            if _NOTE_WITHOUT_LINE in notes_of(error):
+                error.__notes__.remove(_NOTE_WITHOUT_LINE)
+            advice = _ADVICE.format(call.clock)
+            note(error, f"{_NOTE_BEGINS}, with {call.clock} at {call.line}: {advice}")
 
 
-def _name_of_clock(function: object) -> str:
-    """Return a name such as `time.time`, or "" if *function* is no real clock."""
-    if not isinstance(function, BuiltinFunctionType):
+def _name_of_clock(function: object, *, has_argument: bool) -> str:
+    """Return a name such as `time.time`, or "" if this call reads no real clock."""
+    # `isinstance` would evaluate lazy objects.
+    if type(function) is partial:
+        return _name_of_clock(function.func, has_argument=has_argument or bool(function.args))
+    if type(function) is not BuiltinFunctionType:
         return ""
     name = function.__name__
-    if name in _CLOCKS_OF_TIME and function.__self__ is time:
-        return f"time.{name}"
-    if name in _CLOCKS_OF_DATETIME and function.__self__ is dt.datetime:
-        return f"datetime.{name}"
-    return ""
+    if function.__self__ is time:
+        is_clock = name in _CLOCKS or (name in _CLOCKS_WITHOUT_ARGUMENTS and not has_argument)
+        return f"time.{name}" if is_clock else ""
+    return function.__qualname__ if function.__qualname__ in _CLOCKS_OF_DATETIME else ""
 
 
 def _frame_to_show(caller: FrameType) -> FrameType:

@@ -116,9 +116,14 @@ def call_reset(reset: Callable[[], object]) -> None:
 
 
 def set_clock(world: SimulatedWorld) -> None:
-    """Start the virtual clock at the real time if the run uses real servers or `reset`."""
+    """Start the virtual clock at the real time if the run uses real servers or `reset`.
+
+    Otherwise it starts in 2000, unless freezegun or time-machine has set a date.
+    """
     if world.conditions.servers:
         world.clocks.began = time.time_ns() // 1000 * 1000  # round to `datetime`'s precision
+    elif (date := current_campaign().begins_at) is not None:
+        world.clocks.began = date
 
 
 def listen(world: SimulatedWorld) -> None:

@@ -16,7 +16,9 @@ Invariants:
 from __future__ import annotations
 
 import re
+import sys
 import threading
+from contextvars import Context, copy_context
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
@@ -34,6 +36,7 @@ _THREADING: Final = PrivateNames(
     "the simulator",
     PYTHON,
     Defined("threading", "_active"),
+    Used("threading:Thread", "_context"),
     Used("threading:Thread", "_ident"),
     Used("threading:Thread", "_native_id"),
     Used("threading:Thread", "_started"),
@@ -77,6 +80,8 @@ def start(threads: SimulatedThreads, thread: AnyThread) -> None:
     _mark_as_used(thread)
     if threads.has_ended:
         return
+    if thread._context is None:
+        thread._context = copy_context() if sys.flags.thread_inherit_context else Context()
     real = LockstepThread(thread.name, threads.current_process())
     pool = threads.pools[thread] = SimulatedPool(thread.name, 1, threads=[real])
     thread._ident = real.ident
@@ -104,7 +109,7 @@ def _run(threads: SimulatedThreads, thread: AnyThread, pool: SimulatedPool) -> N
     _BY_IDENT[thread.ident] = thread
     thread._native_id = real.native_id
     try:
-        thread.run()
+        thread._context.run(thread.run)
     except SystemExit, RunEnded:
         pass
     except BaseException as error:
