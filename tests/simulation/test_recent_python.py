@@ -33,7 +33,8 @@ MONTH = 30 * 86_400
 def write_module(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Callable[[str], int]]:
     monkeypatch.syspath_prepend(tmp_path)
     yield (tmp_path / "recent_module.py").write_text
-    sys.modules.pop("recent_module", None)
+    for name in ("recent_module", "recent_clocks"):
+        sys.modules.pop(name, None)
 
 
 def in_an_interpreter() -> None:
@@ -149,11 +150,15 @@ def test_a_module_that_a_run_imports_keeps_no_patch(write_module: Callable[[str]
 
 @pytest.mark.parametrize("is_first_used_inside", [True, False])
 def test_a_lazily_imported_clock_is_virtual_only_in_a_run(
-    write_module: Callable[[str], int], *, is_first_used_inside: bool
+    write_module: Callable[[str], int], tmp_path: Path, *, is_first_used_inside: bool
 ) -> None:
-    write_module("lazy " * HAS_LAZY_IMPORTS + "from time import time\ndef now(): return time()")
+    # An import from a module that is loaded already, such as `time`, is never lazy.
+    (tmp_path / "recent_clocks.py").write_text("from time import time")
+    lazy = "lazy " if HAS_LAZY_IMPORTS else ""
+    write_module(f"{lazy}from recent_clocks import time\ndef now(): return time()")
     module = import_module("recent_module")
     assert simulate(module.now if is_first_used_inside else lambda: None).ok
+    assert module.now() > 10**9
     assert module.time is time.time
     assert simulate(module.now).value == 946_684_800
 

@@ -236,8 +236,7 @@ def _install_entropy(patches: Patches) -> None:
         if getattr(random, name) == draw.real:
             patches.put(random, name, draw)
     patches.put_inside(current_randomness, uuid, "uuid1", _uuid1)
-    # `uuid6` contains the machine's hardware address, which `getnode` may ask a subprocess for.
-    patches.put_inside(current_randomness, uuid, "getnode", lambda _: _MULTICAST)
+    patches.put_inside(current_randomness, uuid, "getnode", _node)
     patches.put_inside(
         current_randomness, asyncio, "as_completed", partial(_as_completed, asyncio.as_completed)
     )
@@ -327,6 +326,11 @@ def _seed_module(real: Any, randomness: Randomness, a: Any = None, version: int 
         refuse_in_durable_body(RANDOM)
         a = randomness.generator("entropy").getrandbits(_SEED_BITS)
     real(a, version)
+
+
+def _node(_: Randomness) -> int:
+    """Replace the hardware address, which `uuid6` contains and which differs between machines."""
+    return _MULTICAST
 
 
 def _uuid1(
