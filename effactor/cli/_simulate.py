@@ -70,6 +70,12 @@ _RESET = click.option(
     default="local",
     help="Order of messages: as in one process, or kept only for each sender.",
 )
+@click.option(
+    "--latency",
+    type=(float, float),
+    metavar="LOW HIGH",
+    help="Least and most seconds that a packet takes between two nodes.",
+)
 @click.option("--faults", metavar="MODULE:NAME", help="A Faults object with the faults to inject.")
 @_SERVER
 @_RESET
@@ -174,7 +180,7 @@ def simulate(
 
 
 def _request_of(scenario: Any, options: dict[str, Any]) -> SearchRequest:
-    from effactor_interpreters.simulation.choices.conditions import Conditions
+    from effactor_interpreters.simulation.choices.conditions import Conditions, checked_latency
     from effactor_interpreters.simulation.choices.servers import real_servers
     from effactor_interpreters.simulation.exploration.explore import checked_request
 
@@ -185,6 +191,7 @@ def _request_of(scenario: Any, options: dict[str, Any]) -> SearchRequest:
             order=options["order"],
             max_delay=options["max_delay"],
             servers=real_servers("simulate", options["servers"], options["reset"]),
+            latency=checked_latency("simulate", options["latency"]),
         )
         return checked_request(
             "simulate",

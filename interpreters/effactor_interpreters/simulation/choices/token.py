@@ -1,7 +1,8 @@
 """Encode and decode tokens. A token is one line of text from which a run can be replayed.
 
-A token is `ef6:` followed by these fields in base64: order and delivery, jitter, maximum delay,
-fingerprints of the scenario's name and of the program, seed, deviations, faults, checksum.
+A token is `ef6:` followed by these fields in base64: order and delivery, jitter, maximum delay, the
+latency if there is one, fingerprints of the scenario's name and of the program, seed, deviations,
+faults, checksum.
 
 A deviation is stored as its distance from the previous deviation, the chosen index, and the
 identity hashes of the chosen and the default event. A fault is stored with its kind and target, so
@@ -23,7 +24,11 @@ from typing import Final, get_args
 
 from effactor._internal.quoting import quoted
 from effactor.faults._fault import RECORDED_KINDS, check_clock
-from effactor_interpreters.simulation.choices.conditions import TASK_ORDERS, Conditions
+from effactor_interpreters.simulation.choices.conditions import (
+    TASK_ORDERS,
+    Conditions,
+    checked_latency,
+)
 from effactor_interpreters.simulation.choices.script import (
     IDENTITY_BYTES,
     Deviation,
@@ -38,6 +43,8 @@ _FORMAT: Final = 6
 PREFIX: Final = f"ef{_FORMAT}:"
 _JITTER_SCALE: Final = 1000
 """Tokens store the jitter as an integer, in thousandths."""
+_HAS_LATENCY: Final = 4
+"""The bit of the first byte that announces a latency."""
 _PLACES: Final[tuple[FaultPlace, ...]] = get_args(FaultPlace)
 
 SEED_BITS: Final = 1024
@@ -82,10 +89,12 @@ class Recording:
         had = self.conditions
         delivery = DELIVERIES.index(had.delivery)
         # Pack the order and the delivery into one byte. `_read` separates them with `divmod`.
-        _varint(data, TASK_ORDERS.index(had.order) + len(TASK_ORDERS) * delivery)
+        first = TASK_ORDERS.index(had.order) + len(TASK_ORDERS) * delivery
+        _varint(data, first if had.latency is None else first | _HAS_LATENCY)
         _varint(data, round(had.jitter * _JITTER_SCALE))
-        # Store the delay as text, which keeps the float exact and can represent `inf`.
-        _text(data, repr(had.max_delay).removesuffix(".0"))
+        # Store seconds as text, which keeps the float exact and can represent `inf`.
+        for seconds in (had.max_delay, *(had.latency or ())):
+            _text(data, repr(seconds).removesuffix(".0"))
         data += _short(self.scenario).to_bytes(2, "big") + self.program.to_bytes(2, "big")
         _varint(data, self.seed)
         _varint(data, len(self.script.deviations))
@@ -162,12 +171,16 @@ def decode(token: str, scenario: str | None, *, is_command_line: bool = False) -
 
 
 def _read(reader: _TokenReader, scenario: str | None) -> Recording | None:
-    delivery, order = divmod(reader.varint(), len(TASK_ORDERS))
+    first = reader.varint()
+    delivery, order = divmod(first & ~_HAS_LATENCY, len(TASK_ORDERS))
     jitter = reader.varint() / _JITTER_SCALE
     max_delay = float(reader.text())
     # Unlike `< 0`, this also refuses NaN.
     if not max_delay >= 0:
         raise ValueError(max_delay)
+    latency = None
+    if first & _HAS_LATENCY:
+        latency = checked_latency("decode", (float(reader.text()), float(reader.text())))
     name = reader.fixed(2)
     program = reader.fixed(2)
     if scenario is not None and name != _short(scenario):
@@ -205,7 +218,11 @@ def _read(reader: _TokenReader, scenario: str | None) -> Recording | None:
         faults.append(fault)
     script = Script(tuple(deviations), tuple(faults))
     had = Conditions(
-        DELIVERIES[delivery], jitter=jitter, order=TASK_ORDERS[order], max_delay=max_delay
+        DELIVERIES[delivery],
+        jitter=jitter,
+        order=TASK_ORDERS[order],
+        max_delay=max_delay,
+        latency=latency,
     )
     return Recording(scenario or "", seed, had, script, program)
 

@@ -39,6 +39,7 @@ LONG_SERIES: Final = (
     "send fewer messages in the test"
 )
 SPLIT_PACKETS: Final = "other ways to split packets; test your parser with each split separately"
+LATENCY: Final = "packets that take time between nodes; pass latency=(0.001, 0.02), in seconds"
 
 # Threads
 BETWEEN_WAITS: Final = "thread switches other than at sleeps, locks, sockets and SQL statements"
@@ -76,5 +77,5 @@ UNSAVED_MEMORY: Final = (
 NO_STATE: Final = "any state, because the operations changed no row or key (see observe=)"
 GENERATED_VALUES: Final = "the exact values of what is generated ({names})"
 
-NOT_ABOUT_ORDERS: Final = frozenset((UNFINISHED_HOOK, UNSAVED_MEMORY))
+NOT_ABOUT_ORDERS: Final = frozenset((LATENCY, UNFINISHED_HOOK, UNSAVED_MEMORY))
 """The lines that leave out no order, so that a search can still be exhaustive."""

@@ -148,13 +148,15 @@ def remarks(world: SimulatedWorld) -> list[str]:
     if network is None:
         return world.connections.remarks()
     notes: list[str] = []
-    if in_use := dict.fromkeys(network.in_use.values()):
+    addresses = network.addresses
+    if in_use := dict.fromkeys(addresses.in_use.values()):
         notes.append(
-            f"A socket could not bind to {', '.join(in_use)}: address already in use. All nodes "
-            "share one host, so they need different ports."
+            f"A socket could not bind to {', '.join(in_use)}: address already in use. Nodes "
+            "share the loopback interface, so they need different ports there. If each binds to "
+            "0.0.0.0, they can share a port, and are reached by the names of their actors."
         )
-    refused = network.refused.items()
-    if unserved := [label for label, address in refused if not network.has_had_listener(address)]:
+    refused = addresses.refused.items()
+    if unserved := [label for label, each in refused if not addresses.has_had_listener(each)]:
         notes.append(
             f"Nothing in the simulation listened at {', '.join(unserved)}, and no packet leaves "
             "it: name a real Postgres or Redis in servers=[url], or start a server inside of the "

@@ -8,6 +8,7 @@
 * `ownership`: which actor owns a task, callback, timer, thread or socket
 * `delivery`: turns messages and replies into events; what a stop does to undelivered messages
 * `scheduling`: turns timers, wake-ups and callbacks into events
+* `transit`: holds packets and messages back until their latency has passed
 * `record`: what has happened so far, for the trace
 * `signal_log`: the signals and inbox messages, which diagrams show although the trace lacks them
 * `findings`: fails a run for a message that was changed after it was sent, or for an error that no

@@ -164,6 +164,25 @@ class Ownership:
         """Return whether an actor owns a socket, or has owned one."""
         return _path_of(cell) in self.nodes
 
+    def named(self, name: str) -> Owner | None:
+        """Return the latest owner of the actor that has this *name*, also if that has crashed."""
+        for owners in self._living.values():
+            if name_of_path(owners[-1].path) == name:
+                return owners[-1]
+        for owner in reversed(self.crashed):
+            if name_of_path(owner.path) == name:
+                return owner
+        for system in self._participants.systems:
+            for path, cell in system.cells.items():
+                if name_of_path(path) == name:
+                    return self._of_cell(cell)
+        return None
+
+    def path_behind(self, path: str) -> str:
+        """Return the path of the actor that owns the task or thread *path*, or else *path*."""
+        owner = self.of_path.get(path)
+        return path if owner is None else owner.path
+
     def is_paused(self, owner: Owner | None) -> bool:
         return owner is not None and owner.path in self._participants.paused
 
@@ -191,6 +210,11 @@ def _path_of(cell: Cell) -> str:
     """Return the path of an actor. Faults know the worker of a pool only by the pool's path."""
     front = cell.router.front if isinstance(cell, Routee) else cell
     return path_in(cell.system, front.ref.path)
+
+
+def name_of_path(path: str) -> str:
+    """Return the name of an actor in lower case, because it also serves as a host name."""
+    return path.rpartition("/")[2].lower()
 
 
 def has_crashed(owner: Owner | None) -> bool:

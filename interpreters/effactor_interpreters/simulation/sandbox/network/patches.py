@@ -1,9 +1,8 @@
 """Make asyncio, host name lookups and `select` use the simulator's in-memory sockets.
 
-Each host name has an address of its own, so a server answers for `api.example.com` only if it was
-started with that name. `localhost` resolves only to 127.0.0.1, unless the caller asks for IPv6.
-With two addresses, asyncio turns `ConnectionRefusedError` into an `OSError`, and a server gets two
-ports.
+`localhost` resolves only to 127.0.0.1, unless the caller asks for IPv6. With two addresses, asyncio
+turns `ConnectionRefusedError` into an `OSError`, and a server gets two ports. `addresses` has the
+rules for all other names.
 """
 
 from __future__ import annotations
@@ -15,7 +14,6 @@ import select
 import socket
 from selectors import EVENT_READ, EVENT_WRITE, SelectorKey, SelectSelector
 from typing import TYPE_CHECKING, Any, Final, override
-from zlib import crc32
 
 from effactor_interpreters.simulation.internals.asyncio_internals import OpenLoop, patch_real_loops
 from effactor_interpreters.simulation.internals.current import is_simulated
@@ -88,17 +86,13 @@ def _lookup(network: sockets.SocketNetwork, host: Any, port: Any, *more: int) ->
         is_6 = family == socket.AF_INET6
         host = "::1" if is_6 else "127.0.0.1"
         if not f".{name}".endswith(".localhost") and name != socket.gethostname().lower():
-            # Derive an address in a reserved range from the name, so that it is the same in every
-            # run.
-            number = crc32(name.encode()).to_bytes(4)
-            host = f"2001:db8::{number.hex(':', 2)}" if is_6 else "240.{}.{}.{}".format(*number)
-            network.names[str(_getaddrinfo(host, 0)[0][4][0])] = name
+            host = network.addresses.ip_address_of(name, is_6=is_6)
         return _getaddrinfo(host, port, family, kind, proto, flags)
 
 
 def _name_of(network: sockets.SocketNetwork, address: Any, flags: int) -> tuple[str, str]:
     host, port = _getnameinfo(address, flags & ~socket.NI_NAMEREQD | socket.NI_NUMERICHOST)
-    names = {"127.0.0.1": "localhost", "::1": "localhost", **network.names}
+    names = {"127.0.0.1": "localhost", "::1": "localhost", **network.addresses.names}
     return host if flags & socket.NI_NUMERICHOST else names.get(host, host), port
 
 

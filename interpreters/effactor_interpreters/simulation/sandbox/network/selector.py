@@ -1,17 +1,15 @@
 """`Network`: the sockets and addresses of one run. It is also the selector of the event loop.
 
-It schedules the arrival of packets, knows who was bound to each address, and ends the sockets of
-crashed actors and killed replicas. It refers to its sockets only weakly.
+It schedules the arrival of packets, and ends the sockets of crashed actors and killed replicas. It
+refers to its sockets only weakly.
 
 Rejected:
 
-* A timer for each packet: tests count loop iterations, and compare clock readings.
+* A latency by default: tests count loop iterations, and compare clock readings.
 """
 
 from __future__ import annotations
 
-import os
-import socket
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from copy import copy
@@ -22,12 +20,13 @@ from itertools import count, cycle
 # calls.
 from os import unlink
 from selectors import SelectorKey, SelectSelector
-from socket import AF_INET, AF_INET6
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol, override
+from typing import TYPE_CHECKING, Any, Final, Protocol, override
 from weakref import WeakValueDictionary
 
+from effactor_interpreters.simulation.events import not_tried
 from effactor_interpreters.simulation.internals.asyncio_internals import abandon_transport
 from effactor_interpreters.simulation.sandbox.escapes import escape
+from effactor_interpreters.simulation.sandbox.network.addresses import Addresses
 from effactor_interpreters.simulation.world.ownership import has_crashed, path_of_owner
 
 if TYPE_CHECKING:
@@ -35,6 +34,7 @@ if TYPE_CHECKING:
 
     from effactor.faults._fault import Kind
     from effactor_interpreters.runtime.state.system import System
+    from effactor_interpreters.simulation.errors import EscapedEffect
     from effactor_interpreters.simulation.internals.handles import SimulatedHandle
     from effactor_interpreters.simulation.internals.owner import Owner
     from effactor_interpreters.simulation.sandbox.threads.scheduler import SimulatedThreads
@@ -58,9 +58,6 @@ _MAX_SPLIT_PACKETS: Final = 12
 
 Each piece takes a simulation step, so splitting more packets could exhaust the step limit.
 """
-
-ANY_HOST: Final[dict[int, str]] = {AF_INET: "0.0.0.0", AF_INET6: "::"}  # noqa: S104 - in memory
-MAPPED: Final = "::ffff:"
 
 _BUSY_LATENCY: Final = 0.001
 """The packet latency in seconds under constant traffic. Packets normally arrive instantly, so
@@ -115,23 +112,11 @@ class _Socket(Protocol):
 
     def on_watched(self, *, has_transport: bool) -> None: ...
 
+    def check_port(self) -> None: ...
+
     def end_with_owner(self) -> None: ...
 
     def forget_actor(self) -> None: ...
-
-
-class _BoundAddress(NamedTuple):
-    """An address to which a socket has been bound. For a Unix socket, `host` is the path."""
-
-    kind: int
-    host: str | bytes
-    port: int
-
-    @classmethod
-    def of(cls, kind: int, address: Any) -> _BoundAddress:
-        if isinstance(address, str | bytes):
-            return cls(kind, address, 0)
-        return cls(kind, address[0].removeprefix(MAPPED), address[1])
 
 
 class Network[S: _Socket](SelectSelector):
@@ -146,8 +131,9 @@ class Network[S: _Socket](SelectSelector):
         sockets: The sockets by file descriptor, also the closed ones on which a thread still waits.
         transports: The table in which asyncio's loop keeps its transports.
         unix_servers: The table in which asyncio's loop keeps its Unix server sockets.
-        names: Maps IP addresses back to the host names that were looked up.
-        refused: The addresses that a client tried to connect to while nothing was listening.
+        addresses: The host names, and who answers at each address.
+        awaited_hosts: The unknown hosts to which nodes have sent datagrams. Each has the error with
+            which the run fails, unless a node of that name is spawned later.
         outside: Maps the address of each real server to a function that connects a client to it.
         files: The paths that Unix sockets were bound to.
         splits: How many more packets may be split in two.
@@ -181,18 +167,13 @@ class Network[S: _Socket](SelectSelector):
         self.ownership = ownership
         self.scheduler = scheduler
         self._is_cut = is_cut
-        # Who was last bound to each address. A partition also hides that this actor has died.
-        self._last_owners: dict[_BoundAddress, Owner | None] = {}
+        self.transit = scheduler.transit
         self._fault = fault
         self.sockets: WeakValueDictionary[int, S] = WeakValueDictionary()
         self.transports: WeakValueDictionary[int, Any] = WeakValueDictionary()
         self.unix_servers: dict[Any, int] = {}
-        self.names: dict[str, str] = {}
-        # The addresses that have refused a connection, by their labels.
-        self.refused: dict[str, Any] = {}
-        self._listened: set[_BoundAddress] = set()
-        # The labels of the addresses that were in use, for each actor that still lacks one.
-        self.in_use: dict[tuple[str, _BoundAddress], str] = {}
+        self.addresses: Addresses = Addresses(ownership)
+        self.awaited_hosts: dict[str, EscapedEffect] = {}
         self.outside: dict[object, Callable[[Any, object], Gateway]] = {}
         self.files: list[str] = []
         self.splits: int = _MAX_SPLIT_PACKETS
@@ -216,20 +197,21 @@ class Network[S: _Socket](SelectSelector):
         end = self.sockets.get(fd)
         return end if end is not None and end.fileno() >= 0 else None
 
-    def label(self, address: Any) -> str:
-        """Format an address as "host:port", using the host name if we know it."""
-        if isinstance(address, str | bytes):
-            return os.fsdecode(address).replace("\0", "@") or "a Unix socket"
-        host = address[0].removeprefix(MAPPED)
-        return f"{self.names.get(host) or (f'[{host}]' if ':' in host else host)}:{address[1]}"
-
     def expect(self, source: str, target: str, ways: dict[Any, Callable[[], object]]) -> None:
         """Schedule a packet's arrival.
 
-        *ways* are alternatives, of which the simulator chooses one. A packet normally arrives
-        without delay. If constant traffic keeps the virtual clock from advancing, we add a delay so
-        that timers can fire.
+        *ways* are alternatives, of which the simulator chooses one. Any latency has passed by
+        now, so the packet normally arrives without delay. If constant traffic keeps the virtual
+        clock from advancing, we add a delay so that timers can fire.
         """
+        nodes = self.ownership.nodes
+        if (
+            not self.transit.has_latency
+            and source != target
+            and source in nodes
+            and target in nodes
+        ):
+            self.record.left_out[not_tried.LATENCY] = None
         if self.clock.nanoseconds > self._busy_until:
             self._busy_until = self.clock.nanoseconds
             self._busy_since = self.counters.steps
@@ -253,36 +235,17 @@ class Network[S: _Socket](SelectSelector):
         """Return whether a partition blocks the way from one owner to another."""
         return source is not target and self._is_cut(path_of_owner(source), path_of_owner(target))
 
-    def record_bound(self, kind: int, address: Any, owner: Owner | None) -> None:
-        bound = _BoundAddress.of(kind, address)
-        self._last_owners[bound] = owner
-        self.in_use.pop((path_of_owner(owner), bound), None)
+    def on_owner_named(self, owner: Owner) -> None:
+        """Check the ports that a constructor has bound, now that its host name is known."""
+        for each in list(self.sockets.values()):
+            if each.owner is owner:
+                each.check_port()
 
-    def record_in_use(self, kind: int, address: Any, owner: Owner | None) -> None:
-        self.in_use[path_of_owner(owner), _BoundAddress.of(kind, address)] = self.label(address)
-
-    def record_listening(self, address: Any) -> None:
-        self._listened.add(_BoundAddress.of(socket.SOCK_STREAM, address))
-
-    def has_had_listener(self, address: Any) -> bool:
-        """Return whether a socket has listened at *address* at any moment of this run."""
-        exact = _BoundAddress.of(socket.SOCK_STREAM, address)
-        is_local = exact.host == "::1" or str(exact.host).startswith("127.")
-        hosts = (exact.host, *ANY_HOST.values()) if is_local else (exact.host,)
-        return any(exact._replace(host=host) in self._listened for host in hosts)
-
-    def last_owner_at(self, kind: int, address: Any) -> Owner | None:
-        """Return the actor whose socket was last bound to *address*, or to a wildcard."""
-        exact = _BoundAddress.of(kind, address)
-        for host in (exact.host, *ANY_HOST.values()):
-            owner = self._last_owners.get(exact._replace(host=host))
-            if owner is not None:
-                return owner
-        return None
-
-    def has_host(self, host: str) -> bool:
-        """Return whether any socket of this run has been bound to the IP address *host*."""
-        return any(bound.host == host for bound in self._last_owners)
+    def check_awaited_hosts(self) -> None:
+        """Fail the run if a node has sent a datagram to a name that no node has ever had."""
+        for host, error in self.awaited_hosts.items():
+            if not self.addresses.has_host(host):
+                raise error
 
     def fault(self, kind: Kind, address: str, *outcomes: str) -> str | None:
         """Return which of the *outcomes* to inject as a fault at *address*, or None."""

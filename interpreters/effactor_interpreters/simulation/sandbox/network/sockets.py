@@ -53,13 +53,13 @@ from effactor_interpreters.simulation.events.events import SCENARIO
 from effactor_interpreters.simulation.internals.asyncio_internals import run_handle
 from effactor_interpreters.simulation.internals.current import Current
 from effactor_interpreters.simulation.sandbox.escapes import escape
-from effactor_interpreters.simulation.sandbox.network.selector import (
+from effactor_interpreters.simulation.sandbox.network.addresses import (
     ANY_HOST,
     MAPPED,
-    PORTS,
-    Gateway,
-    Network,
+    is_same_host,
+    is_wildcard,
 )
+from effactor_interpreters.simulation.sandbox.network.selector import PORTS, Gateway, Network
 from effactor_interpreters.simulation.sandbox.threads.calls import ThreadWait, TransportEvent
 from effactor_interpreters.simulation.world.ownership import path_of_owner
 
@@ -278,7 +278,7 @@ class SimulatedSocket(socket.socket):
             return
         self._is_readiness_pending = True
         path = path_of_owner(self.actor)
-        words = TransportEvent(f"{self._network.label(self._name)} was ready")
+        words = TransportEvent(f"{self._network.addresses.label(self._name)} was ready")
         notify = self._while_open(lambda each: each._call_soon(each._notify_of_readiness))
         self._network.expect(path, path, {words: notify})
 
@@ -430,33 +430,68 @@ class SimulatedSocket(socket.socket):
         takes_6 = own == ANY_HOST[AF_INET6]
         # A socket bound to `::` also accepts IPv4, unless `IPV6_V6ONLY` is set.
         takes_4 = takes_6 and not self._options.get((socket.IPPROTO_IPV6, socket.IPV6_V6ONLY))
-        is_local = (takes_4 or own == ANY_HOST[AF_INET]) and host.startswith(("127.", "0."))
-        return bool(own == host or is_local or (takes_6 and host == "::1"))
+        is_covered = takes_6 if ":" in host else takes_4 or own == ANY_HOST[AF_INET]
+        if own == host or not is_covered:
+            return bool(own == host)
+        is_any_4 = host == ANY_HOST[AF_INET]
+        return is_any_4 or self._network.addresses.is_interface_of(self.actor, host)
+
+    def _answers(self, client: Owner | None, address: Any) -> bool:
+        """Return whether what *client* sends to *address* reaches this socket."""
+        if not (self._is_bound and self._is_bound_to(address)):
+            return False
+        return self._network.addresses.may_reach(client, self.actor, self.type, address)
 
     def _set_local_address(self, name: Any) -> None:
         """Set the socket's local address, choosing a free port if the port is 0."""
-        sockets = self._network.sockets.values()
-        others = [each for each in sockets if each is not self and each.type == self.type]
         if self.family != AF_UNIX and not name[1]:
-            used = {each._name[1] for each in others if each.family != AF_UNIX}
+            used = {each._name[1] for each in self._others() if each.family != AF_UNIX}
             name = (name[0], next(n for n in self._network.ports if n not in used), *name[2:])
         before = self._name
         self._name = name
-        for other in others:
-            if other._is_bound and (other._is_bound_to(name) or self._is_bound_to(other._name)):
-                # Two sockets can share an address only if both set `SO_REUSEPORT`, or if both set
-                # `SO_REUSEADDR` and the other socket is not listening.
-                sharing = [getattr(socket, "SO_REUSEPORT", 0)]
-                sharing += [socket.SO_REUSEADDR] if other._backlog is None else []
-                keys = [(SOL_SOCKET, option) for option in sharing]
-                if not any(self._options.get(key) and other._options.get(key) for key in keys):
-                    self._name = before
-                    error = failure(errno.EADDRINUSE)
-                    if self._has_same_actor(other):
-                        error.add_note(_OWN_ADDRESS_IN_USE)
-                    else:
-                        self._network.record_in_use(self.type, name, self.actor)
-                    raise error
+        error = self._claim_address()
+        if error is not None:
+            self._name = before
+            raise error
+
+    def check_port(self) -> None:
+        """Fail the run if a constructor has bound a port that its own node was already using."""
+        if self._is_bound and is_wildcard(self._name) and (error := self._claim_address()):
+            record = self._network.record
+            record.escaped = record.escaped or error
+
+    def _others(self) -> list[SimulatedSocket]:
+        sockets = self._network.sockets.values()
+        return [each for each in sockets if each is not self and each.type == self.type]
+
+    def _claim_address(self) -> OSError | None:
+        """Return the error if another socket has our address. Record it if two nodes share it."""
+        addresses = self._network.addresses
+        name = self._name
+        for other in self._others():
+            if not other._is_bound:
+                continue
+            if not (other._is_bound_to(name) or self._is_bound_to(other._name)):
+                continue
+            are_nodes = self.owner and other.owner and not is_same_host(self.owner, other.owner)
+            if are_nodes and is_wildcard(name) and is_wildcard(other._name):
+                addresses.record_shared(self.type, name[1])
+            elif not self._may_reuse_address_of(other):
+                error = failure(errno.EADDRINUSE)
+                if self._has_same_actor(other):
+                    error.add_note(_OWN_ADDRESS_IN_USE)
+                else:
+                    addresses.record_in_use(self.type, name, self.actor)
+                return error
+        return None
+
+    def _may_reuse_address_of(self, other: SimulatedSocket) -> bool:
+        # Two sockets of one host can share an address only if both set `SO_REUSEPORT`, or if both
+        # set `SO_REUSEADDR` and the other socket is not listening.
+        sharing = [getattr(socket, "SO_REUSEPORT", 0)]
+        sharing += [socket.SO_REUSEADDR] if other._backlog is None else []
+        keys = [(SOL_SOCKET, option) for option in sharing]
+        return any(self._options.get(key) and other._options.get(key) for key in keys)
 
     def _has_same_actor(self, other: SimulatedSocket) -> bool:
         # A constructor gets a new owner at each restart, so we compare the paths.
@@ -480,7 +515,7 @@ class SimulatedSocket(socket.socket):
     def _take_address(self, name: Any) -> None:
         self._set_local_address(name)
         self._is_bound = True
-        self._network.record_bound(self.type, self._name, self.actor)
+        self._network.addresses.record_bound(self.type, self._name, self.actor)
         self._network.ownership.add_node(self.actor)
 
     def connect(self, address: Any, /) -> None:
@@ -488,7 +523,7 @@ class SimulatedSocket(socket.socket):
 
     def _reachable(self, address: Any) -> Any:
         """Return the IP *address* with the loopback address in place of a wildcard."""
-        if address[0].removeprefix(MAPPED) not in ANY_HOST.values():
+        if not is_wildcard(address):
             return address
         return self._address(("127.0.0.1" if "." in address[0] else "::1", address[1]))
 

@@ -10,6 +10,9 @@ packet, the clock has moved since they were sent, or a partition holds them. A p
 the end of the stream and a reset, and an attempt to connect waits for its end. Bytes for a closed
 socket cause their reset only when they get there.
 
+With a latency, the other end changes only when the packet gets there; see `_transmit`. An attempt
+to connect takes a round trip, after which both ends learn its result.
+
 An accepted socket has the owner of its listener. A connection passes to another actor that sends on
 it, because pools lend their connections. A connection to a real server has no owner.
 """
@@ -25,7 +28,6 @@ import errno
 import socket
 import struct
 from collections.abc import Callable
-from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 
@@ -42,7 +44,7 @@ from effactor_interpreters.simulation.events.packets import SHOWN_BYTES, News, P
 from effactor_interpreters.simulation.sandbox.body_frames import OPENS_CONNECTION, USES_CONNECTION
 from effactor_interpreters.simulation.sandbox.escapes import escape
 from effactor_interpreters.simulation.sandbox.io_of_bodies import refuse_in_body
-from effactor_interpreters.simulation.sandbox.network.selector import ANY_HOST
+from effactor_interpreters.simulation.sandbox.network.addresses import is_wildcard
 from effactor_interpreters.simulation.sandbox.network.sockets import (
     AF_UNIX,
     PEEK,
@@ -87,16 +89,17 @@ first. The splits are meant to fall inside a message's body, its terminator and 
 
 @dataclass(slots=True)
 class _HeldConnect:
-    """An attempt to connect that a partition holds.
+    """An attempt to connect that its latency or a partition holds.
 
     Attributes:
         timeout: The timer at which the attempt fails.
-        packet: The event that continues the attempt, once the partition has ended.
+        packet: The event that continues the attempt, once the partition has ended. It is None
+            until the latency has passed.
     """
 
     address: Any
     timeout: SimulatedTimer
-    packet: Arrival
+    packet: Arrival | None = None
 
 
 class MemorySocket(SimulatedSocket):
@@ -123,6 +126,8 @@ class MemorySocket(SimulatedSocket):
     # The virtual time at which the bytes in transit were sent. It is -1 if the simulator has split
     # the packet, and only the first part has arrived.
     _sent_at = 0
+    _on_wire = 0  # how many bytes are sent to this socket, and are not in `_unread` yet
+    _has_died = False  # whether its process has died, so that no packet reaches it
 
     def __init__(
         self, family: int = -1, type: int = -1, proto: int = -1, fileno: None = None
@@ -175,7 +180,9 @@ class MemorySocket(SimulatedSocket):
     def _room(self) -> int:
         peer = self._peer()
         own = int(self._options[SOL_SOCKET, SO_SNDBUF])
-        return own + int(peer._options[SOL_SOCKET, SO_RCVBUF]) - len(peer._unread) if peer else own
+        if peer is None:
+            return own
+        return own + int(peer._options[SOL_SOCKET, SO_RCVBUF]) - len(peer._unread) - peer._on_wire
 
     def ready(self) -> int:
         if self._backlog is not None:
@@ -229,7 +236,9 @@ class MemorySocket(SimulatedSocket):
     def _words(self) -> str:
         if self._gateway is not None:
             return self._gateway.describe_arrival()
-        here, there = map(self._network.label, (self._name, self._peer_name or self._latest_client))
+        here, there = map(
+            self._network.addresses.label, (self._name, self._peer_name or self._latest_client)
+        )
         news = News.DATA if self._in_flight else self._peer_activity
         if news is None:
             return f"{here} was ready"
@@ -284,6 +293,42 @@ class MemorySocket(SimulatedSocket):
         # run first, because they often unregister this socket's reader or writer.
         self._call_soon(self.poll)
 
+    def _has_latency(self) -> bool:
+        """Return whether a packet to this socket takes time, or must wait for an earlier one."""
+        transit = self._network.transit
+        if not transit.has_latency or self.family == AF_UNIX:
+            return False
+        is_remote = path_of_owner(self._peer_actor()) != path_of_owner(self.actor)
+        return is_remote or transit.is_busy(self._fd)
+
+    def _transmit(self, arrive: Callable[[MemorySocket], object]) -> None:
+        """Send a packet to this socket, and apply *arrive* to the socket when that gets here."""
+        if not self._has_latency():
+            arrive(self)
+            return
+        network = self._network
+        land = partial(MemorySocket._land, arrive=arrive, sent_in=network.counters.steps)
+        source = path_of_owner(self._peer_actor())
+        network.transit.send(source, path_of_owner(self.actor), self._fd, self._while_open(land))
+
+    def _land(self, arrive: Callable[[MemorySocket], object], sent_in: int) -> None:
+        if self._has_died:
+            return
+        earlier = self._sent_in
+        arrive(self)
+        if self._sent_in != earlier:
+            self._sent_in = sent_in
+
+    def _on_data(self, data: bytes) -> None:
+        self._on_wire -= len(data)
+        if not self._is_ended_by_peer:  # an injected reset does not wait for what is under way
+            self._on_peer_event(News.DATA, data)
+
+    def _on_end(self) -> None:
+        self._can_receive = False
+        self._is_ended_by_peer = True
+        self._on_peer_event(News.END)
+
     def _on_peer_event(self, news: News, data: bytes = b"") -> None:
         """Receive *data* or a state change from the peer."""
         if data and self._gateway is not None and self._timeout != 0:
@@ -313,7 +358,7 @@ class MemorySocket(SimulatedSocket):
         self._check()
         self._take_address(self._name)
         self._backlog = self._backlog or []
-        self._network.record_listening(self._name)
+        self._network.addresses.record_listening(self._name)
 
     def accept(self) -> tuple[socket.socket, Any]:
         with self._system_call():
@@ -343,14 +388,17 @@ class MemorySocket(SimulatedSocket):
         if self._held_connect is not None:
             return errno.EALREADY
         address = self._address(address)
+        addresses = self._network.addresses
         if self.family != AF_UNIX:
             address = self._reachable(address)
-            loopback = "127.0.0.1" if "." in address[0] else "::1"
-            host = loopback if self._name[0] == ANY_HOST[self.family] else self._name[0]
+            addresses.refuse_shared_port(self.actor, self.type, address)
+            host = self._name[0]
+            if is_wildcard(self._name):
+                host = addresses.origin_of(self.actor, address)
             self._set_local_address(self._address((host, self._name[1])))
-        self._server = self._network.label(address)
-        self._last_peer_actor = self._network.last_owner_at(self.type, address)
-        code = self._connect(address)
+        self._server = addresses.label(address)
+        self._last_peer_actor = addresses.last_owner_at(self.actor, self.type, address)
+        code = self._begin_connect(address)
         if code == errno.EINPROGRESS and self._timeout != 0:
             with self._system_call():
                 return self._wait_for_held_connect(address)
@@ -368,8 +416,8 @@ class MemorySocket(SimulatedSocket):
 
     def _listener_at(self, address: Any) -> MemorySocket | None:
         for each in self._network.sockets.values():
-            is_listening = each._is_bound and each._backlog is not None
-            if is_listening and isinstance(each, MemorySocket) and each._is_bound_to(address):
+            is_listening = each._backlog is not None and isinstance(each, MemorySocket)
+            if is_listening and each._answers(self.actor, address):
                 return each
         return None
 
@@ -377,11 +425,30 @@ class MemorySocket(SimulatedSocket):
         """Return the direction in which a partition blocks the handshake with *address*, if any."""
         network = self._network
         listener = self._listener_at(address)
-        server = network.last_owner_at(self.type, address) if listener is None else listener.actor
+        if listener is None:
+            server = network.addresses.last_owner_at(self.actor, self.type, address)
+        else:
+            server = listener.actor
         if listener is None and server is None:
             return None
         ways = ((self.actor, server), (server, self.actor))
         return next((way for way in ways if network.is_cut(*way)), None)
+
+    def _begin_connect(self, address: Any) -> int:
+        """Like `_connect`, but let a round trip pass first."""
+        can_wait = self._timeout == 0 or self._blocks_thread()
+        if not can_wait:
+            if self._cut_way_to(address) is not None:
+                raise self._would_block("connect")
+        elif self._has_latency() and (self._last_peer_actor or self._listener_at(address)):
+            held = self._hold_connect(address, self._deadline_of_connect())
+            arrive = partial(MemorySocket._expect_handshake, held=held)
+            self._transmit(lambda each: each._transmit(arrive))
+            return errno.EINPROGRESS
+        return self._connect(address)
+
+    def _deadline_of_connect(self) -> int:
+        return self._network.clock.nanoseconds + _CONNECT_SECONDS * SECOND
 
     def _connect(self, address: Any) -> int:
         """Try to connect, and return the errno. It is `EINPROGRESS` if a partition holds us."""
@@ -390,13 +457,11 @@ class MemorySocket(SimulatedSocket):
         if lead_outside is None:
             network.ownership.add_node(self.actor)
         if self._cut_way_to(address) is not None:
-            if self._timeout != 0 and not self._blocks_thread():
-                raise self._would_block("connect")
-            self._hold_connect(address, network.clock.nanoseconds + _CONNECT_SECONDS * SECOND)
+            self._expect_handshake(self._hold_connect(address, self._deadline_of_connect()))
             return errno.EINPROGRESS
         listener = self._listener_at(address)
         if listener is None and lead_outside is None:
-            network.refused[self._server] = address
+            network.addresses.refused[self._server] = address
             has_no_file = isinstance(address, str) and not access(address, 0)
             return errno.ENOENT if has_no_file else errno.ECONNREFUSED
         if network.fault("refuse", self._server, "") is not None:
@@ -417,7 +482,8 @@ class MemorySocket(SimulatedSocket):
         """
 
         def can_continue() -> bool:
-            return self._held_connect is None or self._cut_way_to(address) is None
+            held = self._held_connect
+            return held is None or (held.packet is not None and self._cut_way_to(address) is None)
 
         seconds = min(self._timeout or _CONNECT_SECONDS, _CONNECT_SECONDS)
         if not self._wait(ThreadWait("socket.connect", can_continue, seconds)):
@@ -427,13 +493,18 @@ class MemorySocket(SimulatedSocket):
             self._continue_connect()
         return self._take_error()
 
-    def _hold_connect(self, address: Any, deadline: int) -> None:
-        """Continue an attempt to connect when the partition ends, or at *deadline*."""
-        way = self._cut_way_to(address)
-        assert way is not None
-        scheduler = self._network.scheduler
+    def _hold_connect(self, address: Any, deadline: int) -> _HeldConnect:
+        """Let an attempt to connect wait for its handshake, at most until *deadline*."""
         give_up = self._while_open(MemorySocket._give_up_connect)
-        timeout = scheduler.fault_timer(deadline, give_up, "timeout of a connect")
+        timeout = self._network.scheduler.fault_timer(deadline, give_up, "timeout of a connect")
+        self._held_connect = _HeldConnect(address, timeout)
+        return self._held_connect
+
+    def _expect_handshake(self, held: _HeldConnect) -> None:
+        """Continue an attempt to connect, as soon as no partition holds it."""
+        if held is not self._held_connect:
+            return  # it has timed out during its latency
+        way = self._cut_way_to(held.address) or (self.actor, self._last_peer_actor)
         source, target = map(path_of_owner, way)
         packet = Packet("", News.HANDSHAKE.sentence(server=self._server), 0, is_remote=True)
         sent_in = self._network.counters.steps
@@ -441,15 +512,14 @@ class MemorySocket(SimulatedSocket):
         ways: dict[Packet, Callable[[], object]] = {
             packet: self._while_open(MemorySocket._continue_connect)
         }
-        arrival = scheduler.expect(source, target, ways, prompt=True)
-        self._held_connect = _HeldConnect(address, timeout, arrival)
+        held.packet = self._network.scheduler.expect(source, target, ways, prompt=True)
 
     def _end_held_connect(self) -> None:
         held = self._held_connect
         self._held_connect = None
         if held is not None:
             held.timeout.cancel()
-            with suppress(ValueError):  # the packet has just arrived
+            if held.packet in self._network.scheduler.arrivals:
                 self._network.scheduler.arrivals.remove(held.packet)
 
     def _give_up_connect(self) -> None:
@@ -463,7 +533,7 @@ class MemorySocket(SimulatedSocket):
         if self._cut_way_to(held.address) is None:
             self._report_connect(self._connect(held.address))
         else:
-            self._hold_connect(held.address, held.timeout.when)
+            self._expect_handshake(self._hold_connect(held.address, held.timeout.when))
 
     def _admit(self, client: MemorySocket, address: Any) -> None:
         accepted = MemorySocket(self.family, self.type, self.proto)
@@ -507,7 +577,7 @@ class MemorySocket(SimulatedSocket):
         if self._is_expecting_reset:
             return
         self._is_expecting_reset = True
-        there = self._network.label(self._peer_name)
+        there = self._network.addresses.label(self._peer_name)
         packet = Packet("", News.UNDELIVERED.sentence(there=there), len(sent), is_remote=True)
         source = path_of_owner(self.actor)
         target = path_of_owner(self._peer_actor())
@@ -516,8 +586,9 @@ class MemorySocket(SimulatedSocket):
             packet.transfer = Transfer(
                 News.UNDELIVERED, source, target, self._network.counters.steps
             )
-        reset = self._while_open(partial(MemorySocket._reset, is_unheard=True))
-        self._network.expect(source, target, {packet: reset})
+        reset = partial(MemorySocket._reset, is_unheard=True)
+        send_reset = self._while_open(lambda each: each._transmit(reset))
+        self._network.expect(source, target, {packet: send_reset})
 
     def getpeername(self) -> Any:
         self._check(errno.ENOTCONN if self._is_over() else 0)
@@ -545,9 +616,7 @@ class MemorySocket(SimulatedSocket):
         if how != socket.SHUT_RD and self._can_send:
             self._can_send = False
             if peer := self._peer():
-                peer._can_receive = False
-                peer._is_ended_by_peer = True
-                peer._on_peer_event(News.END)
+                peer._transmit(MemorySocket._on_end)
         self.poll()
 
     def _has_no_linger(self) -> bool:
@@ -564,6 +633,7 @@ class MemorySocket(SimulatedSocket):
             self._release()
             return
         self._is_bound = False
+        self._has_died = True
         peer = self._peer()
         if peer is None or self._gateway is not None:
             self._shut_down(socket.SHUT_RDWR)
@@ -578,10 +648,11 @@ class MemorySocket(SimulatedSocket):
         # As in TCP, reset the connection if the socket has unread data or a linger time of zero.
         if len(self._unread) > under_way or self._has_no_linger():
             self._can_send = False
-            peer._reset(is_unheard=self._is_held())
+            is_unheard = self._is_held() or self._on_wire > 0
+            peer._transmit(partial(MemorySocket._reset, is_unheard=is_unheard))
             return
         self._shut_down(socket.SHUT_WR)
-        if self._unread:
+        if self._unread or self._on_wire:
             peer._expect_reset(self._first_bytes)
 
     def _release(self) -> None:
@@ -631,14 +702,15 @@ class MemorySocket(SimulatedSocket):
             # An injected reset delivers either none or half of the data before the connection
             # breaks.
             if arrives := sent if lost is None else sent[: len(sent) // 2 if lost else 0]:
-                peer._on_peer_event(News.DATA, arrives)
+                peer._on_wire += len(arrives)
+                peer._transmit(partial(MemorySocket._on_data, data=arrives))
             if lost is not None:
-                peer._reset()
+                peer._transmit(MemorySocket._reset)
                 self._reset()
         # The peer has closed its socket. As on Linux, this send succeeds, but it resets the
         # connection. That needs the bytes to get there.
-        elif sent and self._network.is_cut(self.actor, self._peer_actor()):
-            self._expect_reset(sent)
+        elif sent and (self._has_latency() or self._network.is_cut(self.actor, self._peer_actor())):
+            self._transmit(partial(MemorySocket._expect_reset, sent=sent))
         elif sent:
             self._reset()
         return len(sent)

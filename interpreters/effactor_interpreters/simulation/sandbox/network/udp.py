@@ -5,7 +5,8 @@ keep their order, unless the fault `reorder` swaps two. A partition loses them. 
 looked up on arrival, so an old datagram can reach a node that has restarted.
 
 Not simulated: ICMP errors and full buffers. Broadcast, multicast and a datagram to a host outside
-of the simulation are refused.
+of the simulation are refused. A node may send to the name of a node that is spawned later, so that
+refusal waits for the end of the run.
 """
 
 # We disable these checks because nearly all methods override methods of `socket`.
@@ -25,6 +26,7 @@ from ipaddress import ip_address
 from selectors import EVENT_READ, EVENT_WRITE
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
+from effactor_interpreters.simulation.errors import EscapedEffect
 from effactor_interpreters.simulation.events.packets import (
     SHOWN_BYTES,
     Datagram,
@@ -33,9 +35,10 @@ from effactor_interpreters.simulation.events.packets import (
     Transfer,
 )
 from effactor_interpreters.simulation.sandbox.body_frames import USES_CONNECTION
+from effactor_interpreters.simulation.sandbox.call_sites import call_site
 from effactor_interpreters.simulation.sandbox.escapes import escape
 from effactor_interpreters.simulation.sandbox.io_of_bodies import refuse_in_body
-from effactor_interpreters.simulation.sandbox.network.selector import MAPPED
+from effactor_interpreters.simulation.sandbox.network.addresses import MAPPED, is_wildcard
 from effactor_interpreters.simulation.sandbox.network.sockets import (
     PACKET_INFO,
     PEEK,
@@ -73,36 +76,57 @@ class _Route:
     """The way from one socket to one address. Its datagrams arrive even if the socket is closed.
 
     Attributes:
-        line: The datagrams that are under way. Only the first has an event.
+        node: The actor of the sending socket. *sender* differs if it uses a socket of the test.
+        local: The address to which the sending socket is bound.
+        line: The datagrams whose latency has passed, until they arrive. The first has an event.
     """
 
     network: SocketNetwork
-    sender: Owner | None
-    origin: Any
+    local: Any
     address: Any
+    node: Owner | None = None
+    sender: Owner | None = None
     line: list[SentDatagram] = field(default_factory=list[SentDatagram])
+
+    @property
+    def origin(self) -> Any:
+        """The sender's address. We compute it late, because a constructor has no host name."""
+        if not is_wildcard(self.local):
+            return self.local
+        return self.network.addresses.origin_of(self.node, self.address), self.local[1]
 
     def send(self, data: bytes) -> None:
         receiver = self._receiving_actor(self._receiver())
         is_cut = self.network.is_cut(self.sender, receiver)
-        self.line.append(SentDatagram(data, self.network.counters.steps, is_lost=is_cut))
+        sent = SentDatagram(data, self.network.counters.steps, is_lost=is_cut)
+        transit = self.network.transit
+        if transit.has_latency:
+            source, target = map(path_of_owner, (self.sender, receiver))
+            transit.send(source, target, self, partial(self._line_up, sent, receiver))
+        else:
+            self._line_up(sent, receiver)
+
+    def _line_up(self, sent: SentDatagram, receiver: Owner | None) -> None:
+        self.line.append(sent)
         if len(self.line) == 1:
             self._expect_first(receiver)
 
     def _receiver(self) -> DatagramSocket | None:
         # Of several sockets that share an address by `SO_REUSEADDR`, the newest gets the datagram.
         for each in reversed(list(self.network.sockets.values())):
-            if isinstance(each, DatagramSocket) and each.takes(self.origin, self.address):
+            if isinstance(each, DatagramSocket) and each.takes(self):
                 return each
         return None
 
     def _receiving_actor(self, receiver: DatagramSocket | None) -> Owner | None:
         if receiver is None:
-            return self.network.last_owner_at(socket.SOCK_DGRAM, self.address)
+            return self.network.addresses.last_owner_at(
+                self.sender, socket.SOCK_DGRAM, self.address
+            )
         return receiver.actor
 
     def _expect_first(self, receiver: Owner | None) -> None:
-        label = self.network.label
+        label = self.network.addresses.label
         words = News.DATA.sentence(here=label(self.address), there=label(self.origin))
         packet = Datagram("", words, 0, is_remote=True, line=self.line)
         self._describe(packet, self.line[0], receiver)
@@ -148,11 +172,11 @@ class DatagramSocket(SimulatedSocket):
         is_woken = self._has_shut_down and self._timeout is None
         return EVENT_READ * (bool(self._received) or is_woken) | EVENT_WRITE
 
-    def takes(self, origin: Any, address: Any) -> bool:
-        """Return whether this socket gets a datagram from *origin* to *address*."""
-        if not (self._is_bound and self._is_bound_to(address)):
+    def takes(self, route: _Route) -> bool:
+        """Return whether this socket gets the datagrams of *route*."""
+        if not self._answers(route.sender, route.address):
             return False
-        return not self._is_connected() or self._peer_name == self._address(origin)
+        return not self._is_connected() or self._peer_name == self._address(route.origin)
 
     def receive(self, data: bytes, origin: Any) -> None:
         """Take a datagram that has arrived."""
@@ -177,9 +201,10 @@ class DatagramSocket(SimulatedSocket):
 
     def _origin_for(self, address: Any) -> Any:
         """Return the address from which this socket sends to *address*."""
-        if self._reachable(self._name) == self._name:
+        if not is_wildcard(self._name):
             return self._name
-        return self._address(("127.0.0.1" if "." in address[0] else "::1", self._name[1]))
+        host = self._network.addresses.origin_of(self.actor, address)
+        return self._address((host, self._name[1]))
 
     def listen(self, _backlog: int = 0, /) -> None:
         self._check(errno.EOPNOTSUPP)
@@ -206,14 +231,16 @@ class DatagramSocket(SimulatedSocket):
         address = self._reachable(self._address(flags_and_address[-1]))
         max_size = _MAX_SIZE_4 if "." in address[0] else _MAX_SIZE_6
         self._check(errno.EMSGSIZE if len(sent) > max_size else 0)
+        sender = self.actor or self._network.ownership.current()
+        self._network.addresses.refuse_shared_port(sender, self.type, address)
         if address not in self._routes:
             self._refuse_outside(address)
             if not self._is_bound:
                 self._take_address(self._name)
-            origin = self._origin_for(address)
-            self._routes[address] = _Route(self._network, None, origin, address)
+            self._routes[address] = _Route(self._network, self._name, address)
         route = self._routes[address]
-        route.sender = self.actor or self._network.ownership.current()
+        route.node = self.actor
+        route.sender = sender
         route.send(sent)
         return len(sent)
 
@@ -221,11 +248,15 @@ class DatagramSocket(SimulatedSocket):
         host = address[0].removeprefix(MAPPED)
         if ip_address(host).is_multicast or host == "255.255.255.255":
             raise escape("a broadcast or multicast datagram", _NAME_THE_PEERS)
-        if not (ip_address(host).is_loopback or self._network.has_host(host)):
-            raise escape(
-                f"a datagram to {self._network.label(address)}, outside of the simulation,",
-                "bind a socket to that host first, send to 127.0.0.1, or use a fake in the test",
-            )
+        addresses = self._network.addresses
+        if ip_address(host).is_loopback or addresses.has_host(host):
+            return
+        call = f"a datagram to {addresses.label(address)}, outside of the simulation,"
+        advice = "bind a socket to that host first, send to 127.0.0.1, or use a fake in the test"
+        if self.actor is None or host not in addresses.names:
+            raise escape(call, advice)
+        error = EscapedEffect(call, call_site(), f"spawn a node with that name, {advice}")
+        self._network.awaited_hosts.setdefault(host, error)
 
     def _take(self, size: int, flags: int) -> tuple[bytes, Any]:
         self._block_thread("recvfrom", EVENT_READ)
