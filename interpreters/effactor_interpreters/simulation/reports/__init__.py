@@ -9,10 +9,13 @@ Writing the reports:
 * `mermaid`: the same diagram for Mermaid, with a legend
 * `nodes`: a node is one column, and a packet is an arrow; which events of a node are routine
 * `ticks`: finds the ticks of heartbeats, and chooses those that the diagrams fold
+* `differences`: the events that a passing run lacks, which no diagram folds
+* `kept_values`: keeps later runs from changing the values in an error
 * `readable_names`: writes a sentence with the readable names of the tasks that it mentions
 * `failure_page`: the HTML page, with the failing run beside a passing one
 * `story`: the one sentence that names the race, and its numbered steps
 * `statement_order`: finds the two SQL statements whose order decides a failure; hides routine ones
+* `out_of_reach`: the line of a passing result that names the timers which need a larger `max_delay`
 
 Collecting details from a rerun:
 
