@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import asyncio
 import cProfile
+import sys
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from effactor.interpreters import explore, simulate
+from effactor import Actor, free_sleep, recurs
+from effactor.interpreters import Simulation, explore, simulate
 from effactor_interpreters.simulation.events.timers import MAX_OFFERED
 
 if TYPE_CHECKING:
@@ -45,6 +47,63 @@ def test_a_task_among_240_takes_hardly_more_calls_than_among_60(
 ) -> None:
     assert simulate(partial(scenario, 1)).ok  # the first run imports modules
     assert calls_for_each_client(scenario, 240) < 1.5 * calls_for_each_client(scenario, 60)
+
+
+def lines_run(action: Callable[[], object]) -> int:
+    lines = 0
+
+    def trace(*_: object) -> Any:
+        nonlocal lines
+        lines += 1
+        return trace
+
+    outer = sys.gettrace()
+    sys.settrace(trace)
+    try:
+        action()
+    finally:
+        sys.settrace(outer)
+    return lines
+
+
+class Ticker(Actor[str]):
+    def __init__(self, seconds: int) -> None:
+        self.seconds = seconds
+
+    def on_started(self) -> None:
+        self.context.every(self.seconds, "tick")
+
+    def on_receive(self, message: str) -> None:
+        pass
+
+
+def cost_of_sleeps_in_a_retry(sim: Simulation, _tickers: int) -> float:
+    def lines_of(sleeps: int) -> int:
+        attempts = free_sleep(0.1).repeat(recurs(sleeps)).timeout(30).retry(recurs(1))
+        return lines_run(partial(sim.run, attempts))
+
+    return -lines_of(5) + lines_of(25)
+
+
+def cost_of_settling_a_ticker(sim: Simulation, tickers: int) -> float:
+    return lines_run(sim.settle) / tickers
+
+
+@pytest.mark.thorough
+@pytest.mark.parametrize("measure", [cost_of_sleeps_in_a_retry, cost_of_settling_a_ticker])
+def test_a_step_does_not_look_at_distant_timers(
+    measure: Callable[[Simulation, int], float],
+) -> None:
+    def cost_beside(tickers: int) -> float:
+        def scenario(sim: Simulation) -> float:
+            for number in range(tickers):
+                sim.spawn(partial(Ticker, 1000 + 2 * number))
+            return measure(sim, tickers)
+
+        return simulate(scenario, max_delay=1).value
+
+    cost_beside(1)  # the first run fills caches
+    assert cost_beside(100) < 1.02 * cost_beside(MAX_OFFERED + 2)
 
 
 @pytest.mark.parametrize("scenario", [sleeping, ready])

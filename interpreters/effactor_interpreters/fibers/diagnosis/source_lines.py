@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import os
 import sys
 from gc import get_referents
@@ -31,8 +30,6 @@ _FRAME_ATTRIBUTES: Final[dict[type[Any], _FrameAttributes]] = {
     AsyncGeneratorType: _FrameAttributes("ag_frame", "ag_await"),
 }
 
-_SLEEP: Final = asyncio.sleep.__code__
-
 
 def frames_of(suspended: object) -> Iterator[FrameType]:
     """Yield the stack frames of a suspended coroutine or generator, outermost first."""
@@ -45,23 +42,6 @@ def frames_of(suspended: object) -> Iterator[FrameType]:
             awaited = getattr(suspended, attributes.awaited, None)
             yield frame
             suspended = awaited
-
-
-def frames_before_sleep(suspended: object) -> list[FrameType]:
-    """Like `frames_of`, but omit the frames of a final `asyncio.sleep`.
-
-    The simulator calls this in most steps, so a chain of plain coroutines takes a shorter way.
-    """
-    frames: list[FrameType] = []
-    while type(suspended) is CoroutineType:
-        if suspended.cr_code is _SLEEP or (frame := suspended.cr_frame) is None:
-            return frames
-        frames.append(frame)
-        suspended = suspended.cr_await
-    # The iterator of a future has no frames, but it takes long to find that out.
-    if suspended is not None and type(suspended).__name__ != "FutureIter":
-        frames += frames_of(suspended)
-    return frames
 
 
 def _wrapped_by(wrapper: object) -> object:

@@ -39,9 +39,11 @@ from asyncio import Future, Task
 from asyncio.selector_events import BaseSelectorEventLoop
 from functools import cache, partial
 from pkgutil import resolve_name
+from types import CoroutineType, FrameType
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast, override
 
 from effactor._internal.private_names import PYTHON, Defined, PrivateNames, Used
+from effactor_interpreters.fibers.diagnosis.source_lines import frames_of
 from effactor_interpreters.runtime.turns.current_task import current_tasks, supported
 from effactor_interpreters.simulation.internals.current import is_simulated, moved_to
 
@@ -254,6 +256,26 @@ RESUME_CALLBACK_NAMES: Final = ("", "task_wakeup", "__step", "__wakeup")
 
 END_OF_SLEEP: Final[object] = vars(asyncio.futures).get("_set_result_unless_cancelled")
 """The callback that `asyncio.sleep` passes to `call_later`. We use it to recognize sleeps."""
+
+
+_SLEEP: Final = asyncio.tasks.sleep.__code__
+
+
+def frames_before_sleep(suspended: object) -> list[FrameType]:
+    """Like `frames_of`, but omit the frames of a final `asyncio.sleep`.
+
+    The simulator calls this in most steps, so a chain of plain coroutines takes a shorter way.
+    """
+    frames: list[FrameType] = []
+    while type(suspended) is CoroutineType:
+        if suspended.cr_code is _SLEEP or (frame := suspended.cr_frame) is None:
+            return frames
+        frames.append(frame)
+        suspended = suspended.cr_await
+    # The iterator of a future has no frames, but it takes long to find that out.
+    if suspended is not None and type(suspended).__name__ != "FutureIter":
+        frames += frames_of(suspended)
+    return frames
 
 
 def loop_of(future: Any) -> object:

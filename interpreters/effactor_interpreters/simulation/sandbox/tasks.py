@@ -47,6 +47,7 @@ from effactor_interpreters.simulation.world.ownership import Ownership, has_cras
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine, Iterator
+    from contextvars import Context
 
     from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.simulation.internals.owner import Owner
@@ -89,14 +90,17 @@ def _serial_hash(self: Any) -> int:
     return number
 
 
-def _add_done_callback(self: Any, callback: Any, /, **options: Any) -> None:
+def _add_done_callback(self: Any, callback: Any, /, *, context: Context | None = None) -> None:
     """Add a callback to a future or task, and remember which actor has added it."""
     # A task that awaits the future passes its context. Its wake-up has the owner of the task.
-    if not options or not isinstance(getattr(callback, "__self__", None), (Task, Cell)):
+    if context is None or not isinstance(getattr(callback, "__self__", None), (Task, Cell)):
         loop = self.get_loop()
         if isinstance(loop, TaskLoop) and not file_of(callback).startswith(UNOWNED_FILES):
             record_done_callback(self, callback, loop.ownership.current())
-    _ADD_DONE_CALLBACK(self, callback, **options)
+    if context is None:
+        _ADD_DONE_CALLBACK(self, callback)  # the function in C would take None for a context
+    else:
+        _ADD_DONE_CALLBACK(self, callback, context=context)
 
 
 class SimulatedFuture(Future[T], metaclass=ABCMeta):
