@@ -23,11 +23,13 @@ from effactor._internal.quoting import (
 )
 from effactor.programs._operation import Operation
 from effactor.programs._program import Block, Named
-from effactor.programs._signals import Signal
+from effactor.programs._signals import Signal, with_named_inboxes
 from effactor.programs._structure import in_words
 
 # How many nested nodes `name_of` inspects. It is called often, and programs can be very deep.
 _MAX_DEPTH: Final = 100
+
+_ROOM_FOR_INBOXES: Final = 400  # the characters that the addresses of inboxes in one value may take
 
 
 def name_of(program: object) -> str:
@@ -77,6 +79,14 @@ def brief(value: object, width: int = 60) -> str:
 
     For example, return `Look('tea')` instead of `Look(sku='tea')`.
     """
+    text = _without_field_names(value, width)
+    if "inbox:" not in text or is_hiding_text():
+        return text
+    whole = _without_field_names(value, width + _ROOM_FOR_INBOXES)
+    return one_line(with_named_inboxes(whole), width)
+
+
+def _without_field_names(value: object, width: int) -> str:
     if isinstance(value, BaseException):
         return format_value(value, width)
     fields = shown_fields(value)

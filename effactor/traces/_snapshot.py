@@ -28,6 +28,7 @@ from effactor._internal.quoting import (
 )
 from effactor.actors._ref import ActorRef
 from effactor.programs._names import format_value
+from effactor.programs._signals import with_named_inboxes
 
 _DEPTH: Final = 6
 _ITEMS: Final = 100  # a container with more items is stored as a single string
@@ -133,7 +134,7 @@ def _leaf_text(text: str, room: int, others: Sequence[ValueSnapshot]) -> str:
 
 def snapshot_of_text(text: str) -> ValueSnapshot:
     """Wrap plain text, such as an SQL statement, in a snapshot that prints without quotes."""
-    return ValueSnapshot(one_line(text, _LEAF_LENGTH))
+    return ValueSnapshot(with_named_inboxes(one_line(text, _LEAF_LENGTH)))
 
 
 def snapshot_of(value: object) -> ValueSnapshot:

@@ -80,13 +80,10 @@ class Terminal:
 
     Attributes:
         write_line: Shows a line at once, even if the output of tests is captured.
-        quiet_period: For how many seconds an analysis shows nothing. A test that may expect the
-            failure, and pass, is not worth a line unless it is slow.
         no_failures: The exceptions that end a search but are no failure, such as that of a skip.
     """
 
     write_line: Callable[[str], object] = _print_to_stderr
-    quiet_period: float = 0.0
     no_failures: tuple[type[BaseException], ...] = ()
 
 

@@ -1,4 +1,4 @@
-"""A failure is printed with its token before it is analyzed, and the analysis shows progress."""
+"""A failure is printed before its report only if the analysis is slow, or is interrupted."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 LINES = [
     "*: schedule 1 fails with LookupError: sold twice",
-    "*: analyzing the failure, whose token is ef*",
+    "*: still analyzing, after *",
 ]
 
 
@@ -32,42 +32,46 @@ async def overtaken() -> None:
         raise LookupError("overtaken")
 
 
-def test_the_error_and_its_token_come_before_the_first_rerun() -> None:
-    events: list[str] = []
-    with collect_remarks() as remarks:
-        remarks.terminal = Terminal(events.append)
-
-        async def scenario() -> None:
-            events.append("run")
-            await overtaken()
-
-        assert not explore(scenario, progress=lambda _runs, _steps: events.append("ended")).ok
-    error, token, rerun = events[len(events) - events[::-1].index("ended") :][:3]
-    assert error.endswith("fails with LookupError: overtaken")
-    assert isinstance(replay(scenario, token.split()[-1]).error, LookupError)
-    assert rerun == "run"
-
-
-@pytest.mark.parametrize("quiet_period", [0, 3, 10**6])
-def test_a_long_analysis_shows_its_progress(
-    monkeypatch: pytest.MonkeyPatch, quiet_period: int
+@pytest.mark.parametrize("seconds_per_rerun", [0, 0.6])
+def test_only_a_slow_analysis_shows_the_error_and_its_progress(
+    monkeypatch: pytest.MonkeyPatch, seconds_per_rerun: float
 ) -> None:
-    monkeypatch.setattr(announcing, "perf_counter", count().__next__)
-    lines: list[str] = []
+    monkeypatch.setattr(announcing, "perf_counter", count(0, seconds_per_rerun).__next__)
+    written: list[str] = []
     with collect_remarks() as remarks:
-        remarks.terminal = Terminal(lines.append, quiet_period)
+        remarks.terminal = Terminal(written.append)
         assert not explore(overtaken).ok
-    if quiet_period == 10**6:
-        assert lines == []
+    if not seconds_per_rerun:
+        assert written == []
         return
-    assert "whose token is" in lines[1]
-    assert len(lines) > 3
-    assert all(re.search(r"still analyzing, after \d+ reruns? in \d+ s", x) for x in lines[2:])
+    error, *progress = "\n".join(written).splitlines()
+    assert error.endswith("fails with LookupError: overtaken")
+    assert progress[0].endswith("after 2 reruns in 1 s")
+    assert len(progress) > 1
+    assert all(re.search(r"still analyzing, after \d+ reruns in \d+ s$", x) for x in progress)
+
+
+def test_an_interrupted_analysis_leaves_a_token() -> None:
+    runs = count()
+
+    async def scenario() -> None:
+        if next(runs) == interrupted_run:
+            raise KeyboardInterrupt
+        raise LookupError("sold twice")
+
+    interrupted_run = 2  # the first two runs are the search and its audit
+    written: list[str] = []
+    with collect_remarks() as remarks:
+        remarks.terminal = Terminal(written.append)
+        with pytest.raises(KeyboardInterrupt):
+            explore(scenario)
+    assert "fails with LookupError: sold twice" in written[0]
+    assert isinstance(replay(scenario, written[-1].split()[-1]).error, LookupError)
 
 
 @pytest.mark.thorough
 @pytest.mark.parametrize("is_expected", [False, True])
-def test_hypothesis_announces_a_failing_example_before_it_shrinks(
+def test_hypothesis_announces_a_failing_example_while_it_shrinks(
     monkeypatch: pytest.MonkeyPatch, is_expected: bool
 ) -> None:
     monkeypatch.setattr(announcing, "perf_counter", count().__next__)
@@ -89,40 +93,44 @@ def test_hypothesis_announces_a_failing_example_before_it_shrinks(
     if is_expected:
         assert set(events) == {"example"}
         return
-    assert events[1].endswith("an example fails with LookupError: sold twice")
-    assert isinstance(replay(sale, events[2].split()[-1]).error, LookupError)
+    assert any("an example fails with LookupError: sold twice" in line for line in events)
     assert sum("fails with" in line for line in events) == 1
     assert any("still analyzing" in line for line in events)
 
 
-INTERRUPTED = """
+SLOW = """
 import itertools, pytest
-runs = itertools.count()
+from effactor_interpreters.simulation.exploration import announcing
+
+@pytest.fixture(autouse=True, scope="session")
+def slow():
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(announcing, "perf_counter", itertools.count().__next__)
+        yield
+
+def test_before(): pass
 
 def test_sale(sim):
-    if next(runs):
-        raise KeyboardInterrupt
     raise LookupError("sold twice")
 """
-# pytester would pass a `KeyboardInterrupt` on to this session.
-QUITTING = INTERRUPTED.replace("KeyboardInterrupt", "__import__('bdb').BdbQuit")
 
 
-@pytest.mark.parametrize("option", ["-q", "-s", "--capture=sys"])
-def test_pytest_shows_the_failure_although_its_analysis_never_ends(
+@pytest.mark.parametrize("option", ["--capture=fd", "-s", "--capture=sys"])
+def test_pytest_continues_its_line_of_progress_after_a_notice(
     session: Session, option: str
 ) -> None:
-    session(QUITTING, option).stdout.fnmatch_lines(LINES)
+    result = session(SLOW, option)
+    result.stdout.fnmatch_lines(LINES)
+    result.stdout.re_match_lines([r"(\S+ )?\.F"])
 
 
 @pytest.mark.process
 def test_a_worker_of_xdist_shows_the_failure_on_stderr(session: Session) -> None:
-    result = session("def test_sale(sim): raise LookupError('sold twice')", "-n1")
-    result.stderr.fnmatch_lines(LINES)
+    session(SLOW, "-n1").stderr.fnmatch_lines(LINES)
 
 
 @pytest.mark.thorough
 def test_pytest_announces_no_skip(session: Session) -> None:
-    result = session("def test_skipped(sim): pytest.skip('no')")
-    result.assert_outcomes(skipped=1)
+    result = session(SLOW.replace('raise LookupError("sold twice")', "pytest.skip('no')"))
+    result.assert_outcomes(passed=1, skipped=1)
     result.stdout.no_fnmatch_line("*fails with*")

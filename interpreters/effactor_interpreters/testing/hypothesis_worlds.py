@@ -155,12 +155,11 @@ class _Examples:
             complaint.cancel()
 
     def announce(self, scenario: object, failing: SimulatedRun[Any]) -> None:
-        """Print the first failure when its example ends, unless the test has caught the error."""
+        """Begin to time the analysis when a failing example ends, unless it catches the error."""
 
         def on_end_of_example() -> None:
             if self._analysis is None and sys.exception() is failing.error:
                 self._analysis = AnalysisLines(scenario, failing, "an example")
-                self._analysis.write_due_lines()
 
         if control.currently_in_test_context():
             control.cleanup(on_end_of_example)

@@ -9,13 +9,19 @@ from typing import TYPE_CHECKING, Final
 
 import pytest
 
+from effactor._internal.private_names import PrivateNames, Used
 from effactor_interpreters.current_test import Terminal
 
 if TYPE_CHECKING:
     from collections.abc import Generator
 
-_QUIET_PERIOD: Final = 1.0
-"""For how many seconds an analysis shows nothing, if the test may expect its failure."""
+_PYTEST: Final = PrivateNames(
+    "the notice of a slow analysis",
+    "pytest",
+    Used("_pytest._io.terminalwriter:TerminalWriter", "_current_line"),
+)
+
+_ERASE_LINE: Final = "\r\x1b[K"
 
 
 @contextmanager
@@ -39,21 +45,25 @@ def terminal_of(item: pytest.Item, *, is_explored: bool) -> Terminal:
     """
     config = item.config
     no_failures = (pytest.skip.Exception, pytest.xfail.Exception)
-    if not is_explored or item.get_closest_marker("xfail"):
-        return Terminal(partial(_write_line, config), _QUIET_PERIOD, no_failures)
+    is_unexpected = is_explored and not item.get_closest_marker("xfail")
     is_worker = hasattr(config, "workerinput")
-    write_line = _write_line_of_worker if is_worker else _write_line
-    return Terminal(partial(write_line, config), 0.0, no_failures)
+    write_line = _write_line_of_worker if is_worker and is_unexpected else _write_line
+    return Terminal(partial(write_line, config), no_failures)
 
 
 def _write_line(config: pytest.Config, line: str) -> None:
+    """Write *line* above pytest's line of progress, which then continues as if nothing happened."""
     if config.pluginmanager.get_plugin("terminalreporter") is None:
         return
     writer = config.get_terminal_writer()
+    progress = "" if _PYTEST.problems() else writer._current_line
     with uncaptured(config):
-        if writer.width_of_current_line:
+        if progress and sys.stdout.isatty():
+            writer.write(_ERASE_LINE)
+        elif writer.width_of_current_line:
             writer.line()
         writer.line(line)
+        writer.write(progress)
         writer.flush()
 
 

@@ -7,7 +7,7 @@
 * `helper_process`: forks one such process, and makes sure that it ends
 * `trials`: runs or repeats one schedule; the warm-up; turns the garbage collector off
 * `audit`: runs a schedule twice to find nondeterminism, and guesses its cause
-* `announcing`: prints a failure as soon as it is found, and the progress of its analysis
+* `announcing`: prints a failure whose analysis is slow, and the progress of that analysis
 * `reduction`: tries to reproduce a failure without delays, and in asyncio's order
 * `replay`: `replay` of a token, strict or guided, also after the program has changed
 * `watching`: repeats a run with tracing, to collect details for the reports

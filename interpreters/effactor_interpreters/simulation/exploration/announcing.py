@@ -1,7 +1,10 @@
-"""`shown_analysis`: print a failure as soon as it is found, and the progress of its analysis.
+"""`shown_analysis`: tell the waiting user of a failure whose analysis is slow.
 
 Shrinking a failure and finding its cause can take a hundred times as long as the search. Without
-these lines that looks like a hang, and a user who presses Ctrl-C would lose the failure.
+these lines that looks like a hang.
+
+Shrinking changes the token. So the token of the original run is printed only after Ctrl-C, when no
+report will follow.
 
 Rejected: a line that overwrites itself. It would fight with the progress bars of pytest and of the
 command, and a log of CI would not show it.
@@ -17,6 +20,7 @@ from effactor._internal.output_encoding import encodable
 from effactor._internal.quoting import error_text
 from effactor_interpreters.current_test import Terminal, current_terminal
 from effactor_interpreters.simulation.choices.conditions import plural
+from effactor_interpreters.simulation.exploration.interruption import SearchInterrupted
 from effactor_interpreters.simulation.scenario.arguments import scenario_name
 
 if TYPE_CHECKING:
@@ -25,8 +29,8 @@ if TYPE_CHECKING:
     from effactor_interpreters.simulation.exploration.trials import Trials
     from effactor_interpreters.simulation.scenario.run import SimulatedRun
 
-FIRST_PROGRESS: Final = 2.0
-"""Seconds from the start of an analysis to its first line of progress."""
+QUIET_PERIOD: Final = 1.0
+"""For how many seconds an analysis shows nothing."""
 
 PROGRESS_INTERVAL: Final = 4.0
 """Seconds between two lines of progress."""
@@ -46,40 +50,44 @@ class AnalysisLines:
         self.terminal: Terminal = current_terminal()
         self._name = scenario_name(scenario)
         self._is_failure = not isinstance(failing.error, self.terminal.no_failures)
-        self._unwritten = [
-            f"{schedule} fails with {error_text(failing.error, _ERROR_WIDTH)}",
-            f"analyzing the failure, whose token is {failing.token}",
-        ]
+        self._failing = failing
+        self._notice = f"{schedule} fails with {error_text(failing.error, _ERROR_WIDTH)}"
+        self._is_announced = False
         self._began = perf_counter()
-        self._next_progress = FIRST_PROGRESS
+        self._next_line = QUIET_PERIOD
         self._reruns = 0
 
     def on_rerun(self) -> None:
         self._reruns += 1
-        self.write_due_lines()
-
-    def write_due_lines(self) -> None:
         seconds = perf_counter() - self._began
-        if not self._is_failure or seconds < self.terminal.quiet_period:
-            return
-        lines = self._unwritten
-        self._unwritten = []
-        if seconds >= self._next_progress and self._reruns:
-            self._next_progress = seconds + PROGRESS_INTERVAL
-            lines.append(
+        if seconds >= self._next_line:
+            self._next_line = seconds + PROGRESS_INTERVAL
+            self._write(
                 f"still analyzing, after {plural(self._reruns, 'rerun')} in {seconds:.0f} s"
             )
-        for line in lines:
-            self.terminal.write_line(encodable(f"{self._name}: {line}"))
+
+    def on_interrupt(self) -> None:
+        self._write(f"the analysis was interrupted; the failure's token is {self._failing.token}")
+
+    def _write(self, line: str) -> None:
+        """Write *line*. The first line comes after a notice of the failure."""
+        if not self._is_failure:
+            return
+        lines = [line] if self._is_announced else [self._notice, line]
+        self._is_announced = True
+        self.terminal.write_line(encodable("\n".join(f"{self._name}: {each}" for each in lines)))
 
 
 @contextmanager
 def shown_analysis(trials: Trials, failing: SimulatedRun[Any], schedule: str) -> Generator[None]:
-    """Announce *failing*, and count the reruns that the block charges to the budget of *trials*."""
+    """Announce *failing* if the block is slow, and count the reruns that it charges to *trials*."""
     lines = AnalysisLines(trials.scenario, failing, schedule)
-    lines.write_due_lines()
     trials.budget.on_rerun = lines.on_rerun
     try:
         yield
+    except KeyboardInterrupt as interrupt:
+        if not isinstance(interrupt, SearchInterrupted):  # after that, a report follows
+            lines.on_interrupt()
+        raise
     finally:
         trials.budget.on_rerun = None

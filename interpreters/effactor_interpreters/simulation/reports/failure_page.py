@@ -8,6 +8,7 @@ from platform import python_version
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from effactor._internal.quoting import one_line, text_for_report, without_addresses
+from effactor.programs._signals import with_named_inboxes
 from effactor.traces._html import code, element, safe_html
 from effactor.traces._sequence import (
     DrawnRun,
@@ -77,7 +78,9 @@ class ComparedRuns(NamedTuple):
 def compare_runs(failure: FailureFacts, observe: Callable[[str], ObservedRun]) -> ComparedRuns:
     """Rerun the failing and the passing run, by passing their tokens to *observe*."""
     failure = with_annotations(failure)
-    runs = [observe(token) for token in (failure.token, failure._details.passing_token) if token]
+    # The failing run comes last. Its error and its messages may refer to state that all runs share.
+    runs = [observe(token) for token in (failure._details.passing_token, failure.token) if token]
+    runs.reverse()
     # If the run that should pass has failed this time, don't show it as the passing run.
     if runs[-1].error is not None:
         del runs[1:]
@@ -106,9 +109,13 @@ def compare_runs(failure: FailureFacts, observe: Callable[[str], ObservedRun]) -
     return ComparedRuns(failure, failing, passing, is_repeated, story, again.deaths)
 
 
+def _text_of(error: BaseException) -> str:
+    return with_named_inboxes(without_addresses(text_for_report(error)))
+
+
 def title_of(error: BaseException) -> str:
     """Return the error's first line as a title, or its class name if that is empty or too long."""
-    text = without_addresses(text_for_report(error)).partition("\n")[0]
+    text = _text_of(error).partition("\n")[0]
     return (
         one_line(text, _MAX_TITLE_LENGTH)
         if 0 < len(text) <= _MAX_TITLE_LENGTH
@@ -153,7 +160,7 @@ def failure_element(runs: ComparedRuns) -> str:
         f'<p class="key">Time runs downwards.{key}</p>' if runs.passing else "",
         f'<h2>Replay</h2><pre class="command">{safe_html(explain.command(failure))}</pre>',
         _details("How it was found", how),
-        _details(f"{count} {len(trace):,} events", to_text(trace.records)),
+        _details(f"{count} {len(trace):,} events", with_named_inboxes(to_text(trace.records))),
     ]
     return element("".join(parts))
 
@@ -205,7 +212,7 @@ def _heading(failure: FailureFacts) -> str:
     )
     heading = f'<p class="about">{safe_html(f"{type(error).__name__} in {where}")}</p>'
     heading += f"<h1>{safe_html(title)}</h1>"
-    rest = without_addresses(text_for_report(error)).removeprefix(title).strip()
+    rest = _text_of(error).removeprefix(title).strip()
     rest = "\n".join(filter(None, [rest[:_MAX_ERROR_LENGTH], *explain.caveats(failure)]))
     return f'{heading}<pre class="error">{safe_html(rest)}</pre>' if rest else heading
 
@@ -289,7 +296,7 @@ def _add_remarks(
 ) -> None:
     crashes = [step for step in twins if step.kind == "crash"]
     for step, death in zip(crashes, deaths, strict=False):
-        step.remark = death.point.replace("`", "")
+        step.remark = with_named_inboxes(death.point.replace("`", ""))
         if death.downtime:
             step.remark += f", and was down for {death.downtime:,} s"
     # Mark each timer that fired later than its counterpart in the passing run. Stop at the first

@@ -162,6 +162,7 @@ def fold_ticks(
     marked: Collection[int],
     late_since: float,
     faults: Collection[int] = (),
+    differing: Collection[int] = (),
 ) -> FoldedTicks:
     """Choose the ticks to leave out of a diagram of the records *drawn*.
 
@@ -169,6 +170,7 @@ def fold_ticks(
         marked: The numbers of the records that the report points to.
         late_since: The time at which the late event was due, or infinity if none is known.
         faults: The numbers of the records of the faults.
+        differing: The numbers of the records that a passing run lacks, which are never folded.
     """
     if not heartbeats:
         return FoldedTicks()
@@ -195,7 +197,7 @@ def fold_ticks(
         # The test's set-up is long past when the race begins.
         first = min(*marked, heartbeats[0].ticks[0][0].step)
         hidden |= {each.step for each in left if each.kind in _STARTS and each.step < first}
-    return FoldedTicks(len(folded), frozenset(hidden & numbers - marked))
+    return FoldedTicks(len(folded), frozenset((hidden & numbers).difference(marked, differing)))
 
 
 class _Focus:

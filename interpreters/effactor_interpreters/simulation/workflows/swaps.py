@@ -40,7 +40,7 @@ def deciding_swap(
 
     Args:
         order: The steps of a run that fails.
-        moved: The steps to move, which all belong to one task or workflow.
+        moved: The steps to move. They keep their order among themselves.
         failing: The outcome of a run in *order*.
 
     Returns:

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, final
 
 from effactor._internal.quoting import class_of
 from effactor.programs._program import Block, Catch, FailWith, Lash
+from effactor.programs._signals import RESERVED_PREFIX
 from effactor_interpreters.durable.records.events import Reaction, TimeoutRank
 from effactor_interpreters.fibers.diagnosis.user_code import is_user_file
 
@@ -18,7 +19,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
     from types import CodeType, FrameType
 
-    from effactor_interpreters.durable.records.events import JournalEvent
+    from effactor_interpreters.durable.records.events import JournalEntry, JournalEvent
     from effactor_interpreters.testing.crash_sweep.history import BegunTimeout
     from effactor_interpreters.testing.crash_sweep.hooks import Hook
 
@@ -93,7 +94,7 @@ class ProgramCoverage:
         if not begun:
             return
         reactions = [Reaction.loads(event.reaction) for event in journal]
-        names = {it.position: it.name for each in reactions for it in each.begun.values()}
+        names = {it.position: _name_of(it) for each in reactions for it in each.begun.values()}
         for timeout in begun:
             # Record a timeout only if the first operation inside it is in the journal. That
             # operation is missing if the code never waited, or if the process crashed before
@@ -116,6 +117,12 @@ class ProgramCoverage:
         for site_text, has_run in self._recoveries.items():
             if not has_run:
                 yield f"the recovery from a failure at {site_text}"
+
+
+def _name_of(entry: JournalEntry) -> str:
+    """Name an operation without its arguments. An internal signal is named as in the history."""
+    is_internal = entry.kind == "signal" and RESERVED_PREFIX in entry.name
+    return entry.text if is_internal else entry.name
 
 
 def _unreached_lines(code: CodeType, reached: set[int]) -> Iterator[str]:
