@@ -21,8 +21,8 @@ class Owner:
 
     Attributes:
         path: The path by which faults and reports know the actor. For a worker, it is the path of
-            the pool. It is the test's path while the constructor runs, because the actor gets its
-            name later.
+            the pool. It is the test's path while the first constructor runs, because the actor gets
+            its name later.
         remains: What the crashed actor has left behind. We keep it until the run ends, because
             freeing it would run `finally` blocks and `__del__` methods.
         ended_work: Describes each task and thread that the crash has ended.

@@ -8,18 +8,30 @@ schedule. So a key only counts the events of one source and fiber, and never use
 from __future__ import annotations
 
 import sys
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
+
+from effactor_interpreters.fibers.synchronous import SECOND
 
 if TYPE_CHECKING:
     from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.simulation.events.events import Key
+
+_RENEWED_UNTIL: Final = 60 * SECOND
+"""Until this virtual time, a run whose time passes gets its steps anew.
+
+Without such an end, a test that polls forever would never fail.
+"""
+
+_RECENT_DIVISOR: Final = 10
+"""A step is recent if it is among the last `allowed_steps // _RECENT_DIVISOR`."""
 
 
 class Counters:
     """The step and event counters of one run.
 
     A run that reaches its step limit goes into *overtime*: it gets the same number of steps again,
-    in the order that production would use. If it uses those up too, it is a livelock.
+    in the order that production would use. If it uses those up too, it is a livelock. But a cluster
+    with heartbeats needs many steps while its test only sleeps, so `renew` comes before overtime.
 
     Attributes:
         steps: How many events have been executed.
@@ -45,12 +57,26 @@ class Counters:
         self._counts: dict[str | Key, int] = {}  # how many events each source has caused
         self._wake_ups: dict[str, int] = {}  # how often each path has been woken
         self._overtime_began = 0  # the step at which the run first reached its step limit
+        self._renewed_at = 0  # the virtual time of the latest renewal
 
     def allow_steps(self, steps: int) -> None:
         """Reset the step limit, so that the run may take *steps* more steps."""
         self.allowed_steps = steps
         self.max_steps = self.steps + steps
         self.is_in_overtime = False
+
+    def renew(self, now: int, last_idle_step: int) -> bool:
+        """Allow the steps again if the run is only long, and return whether we did.
+
+        That is so if the last steps have covered a second, and the run was idle in a recent one.
+        """
+        is_time_passing = self._renewed_at + SECOND <= now < _RENEWED_UNTIL
+        was_idle = self.steps - last_idle_step <= self.allowed_steps // _RECENT_DIVISOR
+        if self.is_in_overtime or not (is_time_passing and was_idle):
+            return False
+        self._renewed_at = now
+        self.max_steps = self.steps + self.allowed_steps
+        return True
 
     def begin_overtime(self) -> bool:
         """Extend the step limit once, so the run can try to finish in production's event order.

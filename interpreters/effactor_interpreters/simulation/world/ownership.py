@@ -2,7 +2,8 @@
 
 An actor owns the tasks, callbacks, asyncio timers, threads and sockets that its constructor, hooks
 and handlers make, and all that those make. Each of them stores its `Owner`. A crash ends them, a
-pause holds them, and a partition separates the sockets of two owners.
+pause holds them, and a partition separates the sockets of two owners. They all read the owner's
+clock.
 
 Invariants:
 
@@ -53,10 +54,12 @@ class _Construction:
 
     Attributes:
         thread: The path of the simulated thread that runs it, or None for the loop's thread.
+        path: The actor's path, if it restarts. Otherwise it gets its path later.
         owner: Is created when the constructor first starts something, which few do.
     """
 
     thread: str | None
+    path: str
     owner: Owner | None = None
 
 
@@ -97,6 +100,7 @@ class Ownership:
         self.crashed: list[Owner] = []
         self._participants = participants
         self._construction: _Construction | None = None
+        self._next_path = SCENARIO  # for the next constructor
         # An address has several owners if an actor has stopped, and another has taken its name.
         self._living: dict[_Address, list[Owner]] = {}
         self._of_crashed_cell: dict[Cell, Owner] = {}
@@ -107,7 +111,8 @@ class Ownership:
         participants = self._participants
         construction = self._construction
         if construction is not None and construction.thread == participants.thread_caller:
-            construction.owner = construction.owner or Owner(SCENARIO, self.running_callback)
+            if construction.owner is None:
+                construction.owner = Owner(construction.path, self.running_callback)
             return construction.owner
         if participants.thread_caller is not None:
             return self.of_thread
@@ -134,7 +139,9 @@ class Ownership:
     ) -> A:
         """Create an actor with *function*, so that the actor owns what its constructor starts."""
         outer = self._construction
-        construction = self._construction = _Construction(self._participants.thread_caller)
+        construction = _Construction(self._participants.thread_caller, self._next_path)
+        self._construction = construction
+        self._next_path = SCENARIO
         try:
             actor = variables.run(function, *args)
         finally:
@@ -143,6 +150,14 @@ class Ownership:
         if owner is not None:
             system.parts.attach(_Naming(actor, lambda cell: self._name(owner, cell)))
         return actor
+
+    def recreate(self, path: str, create: Callable[[], Cell]) -> Cell:
+        """Restart the crashed actor *path*, so that its constructor has its clock and address."""
+        self._next_path = path
+        try:
+            return create()
+        finally:
+            self._next_path = SCENARIO
 
     def _name(self, owner: Owner, cell: Cell) -> None:
         owner.path = _path_of(cell)
@@ -179,9 +194,12 @@ class Ownership:
         return None
 
     def path_behind(self, path: str) -> str:
-        """Return the path of the actor that owns the task or thread *path*, or else *path*."""
+        """Return the path of the owner of the task, thread or worker *path*, or else *path*."""
         owner = self.of_path.get(path)
-        return path if owner is None else owner.path
+        if owner is not None:
+            return owner.path
+        cell = self._participants.copy_at(path)
+        return path if cell is None else _path_of(cell)
 
     def is_paused(self, owner: Owner | None) -> bool:
         return owner is not None and owner.path in self._participants.paused
