@@ -224,11 +224,23 @@ def without_shared(text: str) -> str:
     return text
 
 
-def printable(text: str) -> str:
-    """Replace control characters other than newlines with spaces, to be safe for a terminal."""
+JOINERS: Final = "\u200c\u200d" + "".join(map(chr, range(0xE0020, 0xE0080)))
+"""Invisible characters that belong to a text: Persian half-spaces, and the parts of joined emoji.
+
+Only texts for an operator keep them. The texts of our errors do not, because a workflow may pass
+such a text to a step, whose digest must stay the same.
+"""
+
+
+def printable(text: str, *, keep: str = "") -> str:
+    """Replace control characters with spaces, to be safe for a terminal.
+
+    Newlines remain, and so do the characters in *keep*.
+    """
     if text.replace("\n", "").isprintable():  # fast path: usually there is nothing to replace
         return text
-    return "".join(char if char.isprintable() or char == "\n" else " " for char in text)
+    keep += "\n"
+    return "".join(char if char.isprintable() or char in keep else " " for char in text)
 
 
 _MAX_ITEMS: Final = 20  # how many items of a container we show
@@ -300,14 +312,14 @@ def failure_text(failure: object) -> str:
     return error_text(failure) if isinstance(failure, BaseException) else outlined(failure)
 
 
-def error_text(error: object, width: int = 400) -> str:
+def error_text(error: object, width: int = 400, *, keep: str = "") -> str:
     """Format an error as `Type: message`, in at most *width* characters."""
     if _prints_hidden_field(error):
         return quoted(error, width)
     name = type(error).__name__
     text = _message_of(error, width)
     line = f"{name}: {text}" if text else name
-    return one_line(without_addresses(line), width)
+    return one_line(without_addresses(line), width, keep=keep)
 
 
 def error_message(error: BaseException, width: int = 400) -> str:
@@ -444,16 +456,16 @@ def text_for_report(error: BaseException) -> str:
         return text_of(error)
 
 
-def one_line(text: str, width: int) -> str:
+def one_line(text: str, width: int, *, keep: str = "") -> str:
     """Redact *text* and shorten it to one line of at most *width* characters.
 
-    Credentials in URLs are hidden, unprintable characters become spaces, and a truncated line ends
-    in `...`.
+    Credentials in URLs are hidden, unprintable characters other than those in *keep* become spaces,
+    and a truncated line ends in `...`.
     """
     start = redacted(text)[: width + _LONGEST_CREDENTIALS]  # the text may be huge
     line = without_credentials(start)[: width + 1]
     if not line.isprintable():  # this check is much faster than `printable`
-        line = printable(line).replace("\n", " ")
+        line = printable(line, keep=keep).replace("\n", " ")
     return line if len(line) <= width else f"{line[: width - 3]}..."
 
 

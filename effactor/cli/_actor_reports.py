@@ -170,7 +170,7 @@ def _message_of(entry: ListedEntry) -> str | None:
 
 
 def _data_of_entry(entry: ListedEntry) -> dict[str, object]:
-    data: dict[str, object] = entry._asdict()
+    data: dict[str, object] = entry.as_data()
     data |= {"at": time_of_entry(entry), "message": _message_of(entry)}
     del data["body"]  # it has the hidden fields
     return data

@@ -43,7 +43,7 @@ def test_entries_that_are_set_aside_are_listed_discarded_and_retried(
 ) -> None:
     async def refuse_large(cents: int) -> None:
         if cents > 100:
-            raise ValueError("too much")
+            raise ValueError("too much" if cents == 200 else f"{'far ' * 1_000}too much")
 
     with monkeypatch.context() as bug:
         bug.setattr(Account, "before_credit", refuse_large)
@@ -55,6 +55,7 @@ def test_entries_that_are_set_aside_are_listed_discarded_and_retried(
     assert "more entries follow" in page.err
     entries = json.loads(shell.effactor("outbox", "list", store, "--json").out)
     assert '"cents":300' in entries[1]["body"]
+    assert entries[1]["error"].endswith(f"{'far ' * 1_000}too much")
 
     assert shell.effactor("outbox", "discard", store, entries[1]["id"]).status == 0
     assert shell.effactor("outbox", "discard", store, entries[1]["id"]).status == 1

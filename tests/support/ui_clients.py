@@ -7,7 +7,7 @@ import html
 import re
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, override
 
 import httpx
 from fastapi import FastAPI
@@ -21,6 +21,8 @@ if TYPE_CHECKING:
 
 OWN_ORIGIN = {"Sec-Fetch-Site": "same-origin"}
 HOSTILE = "a/b?<script>alert(1)</script><img src=//other.example/x>&\"' onfocus=alert(1) #"
+PERSIAN = "\u0645\u06cc\u200c\u0631\u0648\u0645"  # with a half-space
+FAMILY = "\U0001f468\u200d\U0001f469\u200d\U0001f467"  # one joined emoji
 
 
 def anyone(request: object, action: str) -> str:
@@ -94,13 +96,22 @@ def links(page: httpx.Response, beginning: str) -> list[str]:
     return [target for target in targets if target.startswith(beginning)]
 
 
+class _Browser(httpx.AsyncClient):
+    """It follows the redirects of a link. A test may want to see those of a form."""
+
+    @override
+    async def get(self, *args: Any, **options: Any) -> httpx.Response:
+        options.setdefault("follow_redirects", True)
+        return await super().get(*args, **options)
+
+
 @asynccontextmanager
 async def mounted(durable: Durable, **options: Any) -> AsyncGenerator[httpx.AsyncClient]:
     app = FastAPI()
     options.setdefault("allow", anyone)
     app.mount("/ops", ui(durable, **options))
     transport = httpx.ASGITransport(app)
-    async with httpx.AsyncClient(transport=transport, base_url="http://shop/ops/") as client:
+    async with _Browser(transport=transport, base_url="http://shop/ops/") as client:
         yield client
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
+from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, field
 from datetime import timedelta
 from typing import TYPE_CHECKING, Any
@@ -10,14 +10,24 @@ from typing import TYPE_CHECKING, Any
 from ui_clients import OWN_ORIGIN, hidden_fields, links, text_of
 from waiting import until
 
-from effactor import Actor, ActorSystem, Do, Message, free_call, handler, program, virtual
+from effactor import (
+    Actor,
+    ActorSystem,
+    Do,
+    Message,
+    SendOptions,
+    free_call,
+    handler,
+    program,
+    virtual,
+)
 from effactor.durable import Durable
 from effactor.errors import RunStuck
 from effactor_interpreters.durable.interpreter import sql_engine_of
 from effactor_interpreters.storage import actor_queries
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import AsyncGenerator, Iterable
 
     import httpx
 
@@ -73,7 +83,8 @@ async def submit(web: httpx.AsyncClient, path: str, form: dict[str, str]) -> htt
 
 async def confirm(web: httpx.AsyncClient, path: str, **fields: str) -> httpx.Response:
     """Open a confirmation, fill in *fields*, and submit it."""
-    return await submit(web, path, hidden_fields(await web.get(path)) | fields)
+    page = await web.get(path)
+    return await submit(web, str(page.url), hidden_fields(page) | fields)
 
 
 class OutOfOrderError(Exception):
@@ -87,6 +98,20 @@ class Open(Message[None, OutOfOrderError]):
 
 
 @dataclass(frozen=True)
+class Break(Message[None, OutOfOrderError]):
+    error: str = field(repr=False)
+    is_declared: bool
+
+
+@dataclass(frozen=True)
+class Spread(Message[None]):
+    valves: list[str]
+    id: str | None = None
+    error: str = "broken"
+    is_declared: bool = True
+
+
+@dataclass(frozen=True)
 class Water(Message[None]):
     liters: int
 
@@ -96,7 +121,7 @@ class Keep(Message[None]):
     value: Any
 
 
-class Valve(Actor[Open | Keep], persistent="valve"):
+class Valve(Actor[Open | Keep | Break], persistent="valve"):
     """It refuses to open until it keeps the value "fixed"."""
 
     def __init__(self) -> None:
@@ -107,6 +132,10 @@ class Valve(Actor[Open | Keep], persistent="valve"):
         if self.state != "fixed":
             raise OutOfOrderError("the valve is jammed")
         self.state = f"{message.liters} liters"
+
+    @handler
+    def fail(self, message: Break) -> None:
+        raise (OutOfOrderError if message.is_declared else ArithmeticError)(message.error)
 
     @handler
     def keep(self, message: Keep) -> None:
@@ -132,12 +161,38 @@ class Device(Actor[Water], persistent="device"):
         pass
 
 
+class Fan(Actor[Spread], persistent="fan"):
+    @handler
+    async def spread(self, message: Spread) -> None:
+        breaking = Break(message.error, message.is_declared)
+        for valve in message.valves:
+            await virtual(Valve, valve).tell(breaking, options=SendOptions(id=message.id))
+
+    def save_state(self) -> str:
+        return "on"
+
+    def load_state(self, state: str) -> None:
+        pass
+
+
 async def set_aside(system: ActorSystem, where: str, *liters: int) -> None:
     """Give `device/pump` a timer, and messages to `valve/main` that are set aside."""
+    async with _setting_aside(system, where, len(liters)):
+        for each in liters:
+            await system.ask(virtual(Device, "pump"), Water(each))
+
+
+async def spread(system: ActorSystem, where: str, message: Spread, sender: str = "f") -> None:
+    """Let a `Fan` send each valve in *message* a message that is set aside."""
+    async with _setting_aside(system, where, len(message.valves)):
+        await system.ask(virtual(Fan, sender), message)
+
+
+@asynccontextmanager
+async def _setting_aside(system: ActorSystem, where: str, count: int) -> AsyncGenerator[None]:
     database = sql_engine_of("", Durable(system, where, [])).database
-    expected = await actor_queries.count_set_aside(database) + len(liters)
-    for each in liters:
-        await system.ask(virtual(Device, "pump"), Water(each))
+    expected = await actor_queries.count_set_aside(database) + count
+    yield
 
     async def are_set_aside() -> bool:
         return await actor_queries.count_set_aside(database) == expected

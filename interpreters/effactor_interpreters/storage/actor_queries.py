@@ -16,6 +16,7 @@ Invariants:
 from __future__ import annotations
 
 import json
+from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple
 
@@ -24,19 +25,20 @@ from effactor_interpreters.storage.actor_leases import process_of
 from effactor_interpreters.storage.outbox import entries as outbox
 from effactor_interpreters.storage.outbox.entries import ListedEntry, Selection, text_or_placeholder
 from effactor_interpreters.storage.outbox.timers import TimerId
-from effactor_interpreters.storage.outbox.track_keys import shortened
+from effactor_interpreters.storage.outbox.track_keys import is_shortened, shortened
 from effactor_interpreters.storage.store import whole_id_of
-from effactor_interpreters.storage.transactions import as_key, as_text, execute
+from effactor_interpreters.storage.transactions import as_key, as_text, execute, text_of_key
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from effactor_interpreters.storage.database import Database
-    from effactor_interpreters.storage.transactions import Row
+    from effactor_interpreters.storage.transactions import Row, Transaction
 
 SEARCHED_ROWS_WITHOUT_STATE: Final = 1_000
 """How many rows without a state we search for leases. Deleted states leave rows until a prune."""
 
+_SEARCHED_ENTRIES: Final = 1_000  # how many entries we count as waiting, or search for receivers
 # A list has a state with more characters than this only if the prefix is the actor's whole id.
 _LONGEST_LISTED: Final = 4_000
 _LAST_CHARACTER: Final = "\U0010ffff"  # sorts after each character of an id
@@ -82,6 +84,21 @@ _READ_ONE: Final = """
 """
 _READ_BY_ID: Final = f"{_READ_ONE} WHERE kind = $2 AND id = $3 ORDER BY name <> $4, name"
 _READ_BY_NAME: Final = f"{_READ_ONE} WHERE name = $2"
+_FIND_WITHOUT_STATE: Final = """
+    SELECT name FROM effactor_actors WHERE kind IS NULL AND id = $1 ORDER BY kind, id LIMIT $2
+"""
+_RECEIVERS_OF_SET_ASIDE: Final = f"""
+    SELECT DISTINCT receiver FROM (
+        SELECT receiver FROM effactor_outbox WHERE state = 'set_aside'
+        ORDER BY at DESC LIMIT {_SEARCHED_ENTRIES}
+    ) AS searched ORDER BY receiver
+"""  # noqa: S608 - of constants
+_COUNT_WAITING: Final = f"""
+    SELECT count(*), min(at) FROM (
+        SELECT at FROM effactor_outbox WHERE state = 'waiting' AND at BETWEEN 0 AND $1
+        ORDER BY at LIMIT {_SEARCHED_ENTRIES + 1}
+    ) AS waiting
+"""  # noqa: S608 - of constants
 
 
 class ListedLease(NamedTuple):
@@ -117,6 +134,11 @@ class ListedActor(NamedTuple):
     state: str | None = None
     lease: ListedLease | None = None
 
+    @property
+    def id_to_find(self) -> str:
+        """The shortest id by which `find_actor` and `without_row` give this actor."""
+        return self.key if self.has_state else self.id
+
 
 class HeldWithoutState(NamedTuple):
     """The actors that have a lease but no state, as in their first handler.
@@ -134,6 +156,37 @@ class ListedTimer(NamedTuple):
     name: str | None
     recurs: bool
     entry: ListedEntry
+
+
+class WaitingMessages(NamedTuple):
+    """The messages and due timers that are not delivered yet.
+
+    Attributes:
+        has_more: Whether we have stopped counting at *total*.
+        seconds: For how long the oldest of them has been due.
+    """
+
+    total: int = 0
+    has_more: bool = False
+    seconds: float = 0.0
+
+
+# ---------------------------------------------------------------- names of actors
+
+
+def actor_at(receiver: str) -> VirtualId | None:
+    """Return the virtual actor that is the `receiver` of an entry, if that has its whole path."""
+    path = text_of_key(receiver)
+    with suppress(ValueError):
+        return None if is_shortened(path) else VirtualId.at(path)
+    return None
+
+
+def actor_named(name: str) -> VirtualId:
+    """Return the kind and the id in the `name` of an actor, or the `sender` of an entry."""
+    text = text_of_key(name)
+    kind, _, actor_id = text.partition("/")
+    return actor_at(ROOT + text) or VirtualId(kind, actor_id)
 
 
 # ---------------------------------------------------------------- lists of actors
@@ -186,6 +239,20 @@ async def read_held(
     return [_actor_of(row) for row in rows]
 
 
+async def find_without_state(database: Database, actor_id: str, limit: int) -> list[VirtualId]:
+    """List the actors of any kind that have this id and a row, but no state."""
+    rows = await _select(database, _FIND_WITHOUT_STATE, as_key(actor_id), limit)
+    actors = [actor_named(name) for [name] in rows if isinstance(name, str)]
+    return [actor for actor in actors if actor.id == actor_id]  # a digest shows no kind
+
+
+async def read_receivers_of_set_aside(database: Database) -> list[VirtualId]:
+    """List the virtual actors to which the latest set-aside messages go. They may have no row."""
+    rows = await _select(database, _RECEIVERS_OF_SET_ASIDE)
+    actors = [actor_at(receiver) for [receiver] in rows if isinstance(receiver, str)]
+    return [actor for actor in actors if actor is not None]
+
+
 def _page_values(kind: str, prefix: str, after: str, now: float) -> tuple[object, ...]:
     prefix = as_text(prefix)
     after = as_text(after)
@@ -196,20 +263,31 @@ def _page_values(kind: str, prefix: str, after: str, now: float) -> tuple[object
 
 
 async def read_actor(database: Database, kind: str, actor_id: str, now: float) -> ListedActor:
-    """Read one actor with its whole state. *actor_id* is its `id` or its `key`.
+    """Like `find_actor`, but an actor without a row is no error. Messages may still wait for it."""
+    return await find_actor(database, kind, actor_id, now) or without_row(kind, actor_id)
 
-    An actor that has no row gets neither a state nor a lease. Messages may still wait for it.
-    """
+
+async def find_actor(
+    database: Database, kind: str, actor_id: str, now: float
+) -> ListedActor | None:
+    """Read one actor with its whole state, if it has a row. *actor_id* is its `id` or its `key`."""
     kind = as_text(kind)
-    spawned_name = as_key(f"{kind}/{actor_id}")
-    virtual_name = as_key(VirtualId(kind, actor_id).path.removeprefix(ROOT))
+    name = f"{kind}/{actor_id}"
     for key in dict.fromkeys([as_key(actor_id), as_text(actor_id)]):
-        if rows := await _select(database, _READ_BY_ID, now, kind, key, spawned_name):
+        if rows := await _select(database, _READ_BY_ID, now, kind, key, as_key(name)):
             return _actor_of(rows[0])
-    for name in dict.fromkeys([virtual_name, spawned_name]):  # a row without a state has no `kind`
-        if rows := await _select(database, _READ_BY_NAME, now, name):
+    # A row without a state has no `kind`. Its name is that of a virtual or a spawned actor, or is
+    # the digest that `actor_named` has split.
+    for key in dict.fromkeys([without_row(kind, actor_id).name, as_key(name), as_text(name)]):
+        if rows := await _select(database, _READ_BY_NAME, now, key):
             return _actor_of(rows[0])
-    return ListedActor(virtual_name, as_key(actor_id), actor_id)
+    return None
+
+
+def without_row(kind: str, actor_id: str) -> ListedActor:
+    """Return a virtual actor that has neither a state nor a lease."""
+    name = VirtualId(as_text(kind), actor_id).path.removeprefix(ROOT)
+    return ListedActor(as_key(name), as_key(actor_id), actor_id)
 
 
 async def read_timers(
@@ -251,6 +329,20 @@ async def count_set_aside(database: Database) -> int:
     """Count the messages and timers of all actors that were set aside."""
     [[count]] = await _select(database, outbox.COUNT_SET_ASIDE)
     return int(count)
+
+
+async def count_waiting(database: Database, now: float) -> WaitingMessages:
+    """Count the messages and due timers of all actors that wait for their delivery."""
+
+    def read() -> Transaction[WaitingMessages]:
+        moment = database.now(now)
+        [[total, oldest]] = yield from execute(_COUNT_WAITING, moment)
+        if not total:
+            return WaitingMessages()
+        has_more = total > _SEARCHED_ENTRIES
+        return WaitingMessages(min(total, _SEARCHED_ENTRIES), has_more, moment - oldest)
+
+    return await database.read(read)
 
 
 async def read_set_aside(database: Database, now: float, limit: int) -> list[ListedEntry]:

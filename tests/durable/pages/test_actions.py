@@ -101,7 +101,7 @@ async def test_a_value_that_is_no_json_is_refused_and_stays_in_the_form(
     form = await signal_form(durable, web)
     answer = await post(web, "signal?id=a", form | {"value": "{oops"})
     assert "the value must be JSON" in text_of(answer)
-    assert ">{oops</textarea>" in answer.text
+    assert ">\n{oops</textarea>" in answer.text
 
 
 async def test_a_run_is_cancelled_once_although_it_has_continued_since_the_confirmation(
@@ -206,7 +206,7 @@ async def test_a_refusal_does_not_begin_with_the_name_of_a_method(durable: Durab
     with pytest.raises(actions.ActionRefused, match=r"^the run 'a' is running, and not stuck"):
         await actions.apply(durable, database, "resume", "a")
     await durable.terminate("a")
-    form = {"position": actions.new_position_for_signal(await read_record(database, "a"))}
+    form = {"position": actions.position_for_signal(await read_record(database, "a"))}
     with pytest.raises(actions.ActionRefused, match=r"^name must not contain NUL"):
         await actions.perform(durable, database, "signal", "a", form | {"name": "go\0"})
     with pytest.raises(actions.ActionRefused, match=r"^the run 'a' has ended, and receives no"):
@@ -243,7 +243,7 @@ async def test_a_verb_is_applied_once_to_all_runs_of_a_cause_that_were_confirmed
     ledger.is_up = True
     form = hidden_fields(confirmation)
     answers = await asyncio.gather(post(web, path, form), post(web, path, form))
-    assert sum("for 2 runs All runs" in text_of(answer) for answer in answers) == 1
+    assert all("for 2 runs All runs" in text_of(answer) for answer in answers)
     assert sum("This was a repetition" in text_of(answer) for answer in answers) == 1
     await asyncio.gather(durable.result("o1"), durable.result("o2"), return_exceptions=True)
     assert [run.state for run in await durable.runs()] == [state, state, "stuck"]

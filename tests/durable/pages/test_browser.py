@@ -19,9 +19,9 @@ from urllib.parse import urlencode, urljoin, urlsplit
 import pytest
 import sample_runs
 from browsers import axe_violations, chromium, watched_page
-from ui_clients import HOSTILE, approval, until_it_waits
+from ui_clients import FAMILY, HOSTILE, PERSIAN, approval, until_it_waits
 from ui_pictures import save_view, serving
-from ui_troubles import Customers, get_stuck, set_aside, welcome
+from ui_troubles import Customers, Spread, get_stuck, set_aside, spread, welcome
 
 from effactor import ActorSystem
 from effactor.durable import Durable
@@ -62,6 +62,8 @@ class Site:
         async with ActorSystem() as system, Durable(system, self.file, [approval]) as durable:
             await durable.start(approval({HOSTILE: ["y" * 300]}, name=HOSTILE), id=run)
             await until_it_waits(durable, run)
+            await durable.start(approval(), id="back")
+            await until_it_waits(durable, "back")
             return (await durable.history(run))._repr_html_()
 
     async def _leave_troubles(self) -> None:
@@ -72,6 +74,7 @@ class Site:
         ):
             await get_stuck(durable, [(LONG_ID, welcome(customers, "7"))])
             await set_aside(system, str(self.file), 5, 6)
+            await spread(system, str(self.file), Spread(["a"], id="long", error="x" * 2_000))
 
     def select(self, sql: str) -> list[Any]:
         with closing(sqlite3.connect(self.file)) as connection:
@@ -122,6 +125,7 @@ def test_the_picture_of_the_guide(page: Page, site: Site, tmp_path: Path) -> Non
         f"run?{HOSTILE_RUN}",
         f"signal?{HOSTILE_RUN}",
         "actor?name=device&id=pump",
+        "message?message=long",
         *(pytest.param(view, marks=pytest.mark.campaign) for view in FURTHER_VIEWS),
     ],
     ids=lambda view: view[:20],
@@ -213,6 +217,41 @@ def test_a_double_click_sends_one_signal(page: Page, site: Site) -> None:
     page.get_by_text("is not taken yet").wait_for()
     signals = "SELECT body FROM inbox WHERE run = 'export/10' AND kind = 'signal'"
     assert site.select(signals) == [('{"by":"ada"}',)]
+
+
+def test_a_signal_that_is_sent_again_after_back_is_a_repetition(page: Page, site: Site) -> None:
+    def send() -> None:
+        page.get_by_label("Value, as JSON").fill("450")
+        page.get_by_text("Send the signal").click()
+        page.get_by_text("Your signal was stored").wait_for()
+
+    signals = "SELECT key FROM inbox WHERE run = 'back' AND kind = 'signal'"
+    visit(page, site, "run?id=back")
+    page.get_by_text("Signal…").click()
+    send()
+    page.go_back()
+    page.reload()
+    send()
+    assert page.get_by_text("This was a repetition").is_visible()
+    assert site.select(signals) == [("approved",)]
+    page.get_by_text("Signal…").click()
+    send()
+    assert site.select(signals) == [("approved",), ("approved",)]
+
+
+def test_a_refused_form_keeps_its_text_exactly(browser: Browser, site: Site) -> None:
+    name = f" {PERSIAN} "
+    value = f'\n\n {{"by": "{FAMILY} &amp; </textarea>",\t\n oops}} \n'
+    with browser.new_page() as page:  # a watched page would complain of the status 409
+        visit(page, site, "signal?id=back")
+        page.get_by_label("Name").fill(name)
+        page.get_by_label("Value, as JSON").fill(value)
+        for _ in range(2):
+            with page.expect_navigation():
+                page.get_by_text("Send the signal").click()
+            assert "line 4" in page.get_by_role("alert").inner_text()
+            assert page.locator("[name=name]").input_value() == name
+            assert page.locator("textarea").input_value() == value
 
 
 def test_the_styles_of_a_run_in_a_notebook_reach_nothing_else(browser: Browser, site: Site) -> None:

@@ -12,13 +12,16 @@ from typing import TYPE_CHECKING, Any
 import hanging
 import pytest
 from durable.database_work import WorkMeter
-from ui_clients import HOSTILE, hidden_fields, links, mounted, text_of, viewing
-from ui_troubles import Keep, Valve, confirm, read, set_aside, submit
+from lease_rows import query
+from ui_clients import FAMILY, HOSTILE, PERSIAN, hidden_fields, links, mounted, text_of, viewing
+from ui_troubles import Keep, Spread, Valve, confirm, read, set_aside, spread, submit
 from waiting import until
 
 from effactor import ActorSystem, virtual
+from effactor.actors import VirtualId
 from effactor.durable import Durable
 from effactor_interpreters.durable.interpreter import sql_engine_of
+from effactor_interpreters.runtime.outbox import track_delivery
 from effactor_interpreters.storage.sqlite.database import SqliteDatabase
 from effactor_interpreters.storage.transactions import Transaction, execute
 
@@ -106,12 +109,105 @@ async def test_a_message_that_somebody_has_retried_meanwhile_is_not_discarded(wh
     async with viewing(where) as web:
         form = hidden_fields(await web.get("discard"))
         await confirm(web, "retry")
-        assert "Not done for 1 message" in text_of(await submit(web, "discard", form))
+        for _ in "first", "reloaded":
+            answer = text_of(await submit(web, "discard", form))
+            assert "Discard: nothing was done" in answer
+            assert "Not done for 1 message" in answer
+            assert "stored" not in answer
         assert "waiting device/pump" in await read(web, "actor?name=device&id=pump")
 
 
+async def test_messages_that_wait_after_a_retry_are_counted(where: str) -> None:
+    async with ActorSystem(store=where) as system:
+        await set_aside(system, where, 5, 6, 7)
+    async with viewing(where) as web:
+        assert "for delivery" not in await read(web, "./")  # the timer is not due
+        assert "3 messages of actors wait for delivery" in text_of(await confirm(web, "retry"))
+        for path in "./", "actors", "set-aside":
+            assert "3 messages of actors wait for delivery" in await read(web, path)
+
+
+@pytest.mark.parametrize("verb", ["retry", "discard"])
+@pytest.mark.parametrize("receivers", [["a", "b"], ["a", "a"]], ids=["two", "one"])
+async def test_a_button_acts_on_its_own_row_among_those_of_one_id(
+    where: str, verb: str, receivers: list[str]
+) -> None:
+    async with ActorSystem(store=where) as system:
+        await spread(system, where, Spread(receivers, id="same"))
+    async with viewing(where) as web:
+        first, second = links(await web.get("set-aside"), f"{verb}?")
+        assert "for 1 message" in text_of(await confirm(web, first))
+        assert links(await web.get("set-aside"), f"{verb}?") == [second]
+        # The other row does not depend on what has become of the first.
+        assert "done for 1 message" in text_of(await confirm(web, second.replace(verb, "discard")))
+
+
+@pytest.mark.parametrize("is_declared", [True, False])
+async def test_a_link_leads_to_all_of_a_long_error(
+    where: str, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture, is_declared: bool
+) -> None:
+    monkeypatch.setattr(track_delivery, "MAX_ATTEMPTS", 1)
+    error = f"{PERSIAN} {'x' * 9_000} the end"
+    async with ActorSystem(store=where) as system:
+        await spread(system, where, Spread(["a"], error=error, is_declared=is_declared))
+    [logged] = [each.message for each in caplog.records if "sets it aside" in each.message]
+    assert "the end" not in logged
+    async with viewing(where) as web:
+        page = await web.get("set-aside")
+        assert "the end" not in page.text
+        assert f"Error: {error}" in await read(web, links(page, "message?")[0])
+        await confirm(web, "discard")
+        assert (await web.get(links(page, "message?")[0])).status_code == 404
+
+
+@pytest.mark.parametrize("has_row", [True, False])
+async def test_an_actor_whose_first_message_was_set_aside_is_found(
+    service: ActorSystem, web: httpx.AsyncClient, has_row: bool
+) -> None:
+    await service.ask(virtual(Valve, "main 2"), Keep(1))
+    if not has_row:
+        await query(service, "DELETE FROM effactor_actors WHERE name = 'valve/main'")
+    for text in "main", "ma", "valve/main", "/virtual/valve/main":
+        assert "valve/main No state yet" in await read(web, f"actors?id={text}")
+    assert "valve/main" not in await read(web, "actors?id=main&name=device")
+
+
+@pytest.mark.parametrize(
+    "actor", ["a/b", "100%", PERSIAN, FAMILY, "x" * 3_000], ids=["/", "%", "fa", "emoji", "long"]
+)
+async def test_an_actor_is_found_by_the_name_that_a_page_shows(where: str, actor: str) -> None:
+    async with ActorSystem(store=where) as system:
+        await spread(system, where, Spread([actor]), sender=actor)
+    async with viewing(where) as web:
+        assert f"fan/{actor} " in await read(web, "actors")
+        for name in f"fan/{actor}", VirtualId("fan", actor).path:
+            assert f"<h1>fan/{actor}</h1>" in (await web.get("actors", params={"id": name})).text
+        found = await web.get("actors", params={"id": f"valve/{actor}"})
+        assert "messages to it set aside" in text_of(found)
+        page = await web.get("set-aside")
+        for path in links(page, "actor?"):
+            assert "OutOfOrderError" in await read(web, path)
+        assert len(actor) > 100 or f"fan/{actor} → valve/{actor}" in text_of(page)
+
+
+async def test_a_spawned_actor_is_found_by_its_path(
+    service: ActorSystem, web: httpx.AsyncClient
+) -> None:
+    await (await service.spawn(Valve, "garden")).ask(Keep(1))
+    assert "<h1>valve/garden</h1>" in (await web.get("actors?id=/garden")).text
+
+
+@pytest.mark.parametrize("address", ["name=valve&id=nobody", "name=nothing&id=main", ""])
+async def test_the_address_of_an_unknown_actor_says_so(
+    web: httpx.AsyncClient, address: str
+) -> None:
+    page = await web.get(f"actor?{address}")
+    assert page.status_code == 404
+    assert "is unknown" in text_of(page)
+
+
 async def test_an_empty_form_retries_nothing(web: httpx.AsyncClient) -> None:
-    assert "for 0 messages" in text_of(await submit(web, "retry", {}))
+    assert "nothing was done" in text_of(await submit(web, "retry", {}))
 
 
 @pytest.mark.parametrize("verb", ["retry", "discard"])
@@ -201,6 +297,7 @@ _FURTHER_ROWS = (
 _VIEWS = (
     *("./", "actors", "actors?id=d5", "actors?id=device/pump", "actors?id=nobody"),
     *("actors?after_name=device&after=d9", "actor?name=device&id=pump", "set-aside", "discard"),
+    *("actors?id=main", "actors?id=/nobody", "message?message=message+7"),
 )
 _SEARCH_FOR_RECEIVER = "WHERE receiver {IN"
 

@@ -75,7 +75,9 @@ async def test_a_role_that_may_only_select_sees_all_pages_and_changes_nothing(
     before = postgres_server.dump(url)
     async with viewing(postgres_server.url_of(url.rpartition("/")[2], role, "p")) as web:
         [cause] = links(await web.get("./"), "cause?")
-        for path in cause, f"children?id={run}", "actors", "actors?id=pump", "set-aside":
+        [message] = links(await web.get("set-aside"), "retry?")
+        of_actors = ("actors", "actors?id=pump", "actors?id=main", "set-aside")
+        for path in cause, f"children?id={run}", *of_actors, message.replace("retry", "message", 1):
             await read(web, path)
         for_all = [await path_for_all(web, verb) for verb in ("resume", "cancel", "terminate")]
         for path in *for_all, f"signal?id={run}", f"fail?id={run}", "retry", "discard":

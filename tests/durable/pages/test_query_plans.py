@@ -25,9 +25,13 @@ VIEWS = (
     "./?id=t-10&state=succeeded&program=buy",
     "run?id=t-105",
     "children?id=nightly&state=running",
+    "children?id=nightly&after=x",
+    "run?id=t-104",
     "cancel?id=t-105",
     "terminate?id=t-105",
     "actors?id=B",
+    "actors?id=/nobody/here",
+    "set-aside",
     "limits",
     "replicas",
 )

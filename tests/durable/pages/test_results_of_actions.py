@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from typing import TYPE_CHECKING
 
 import pytest
@@ -23,9 +24,16 @@ from effactor.programs import Again
 from effactor_interpreters.durable.pages import run_forms
 
 if TYPE_CHECKING:
+    import httpx
+
     from effactor.durable import Durable
 
 pytestmark = pytest.mark.process
+
+
+def color_of_result(answer: httpx.Response) -> str:
+    [color] = re.findall(r'<p class="box (\w+)" role="status">', answer.text)
+    return str(color)
 
 
 async def leave_stuck(where: str, count: int) -> list[str]:
@@ -107,16 +115,16 @@ async def test_failed_runs_are_grouped_by_the_step_whose_error_has_failed_them(w
 
 
 @pytest.mark.parametrize(
-    ("verb", "is_fixed", "state"),
+    ("verb", "is_fixed", "state", "color"),
     [
-        ("resume", True, "The run has succeeded."),
-        ("resume", False, "The run is stuck again."),
-        ("fail", False, "The run has failed."),
-        ("cancel", False, "The run is cancelled."),
+        ("resume", True, "The run has succeeded.", "succeeded"),
+        ("resume", False, "The run is stuck again.", "stuck"),
+        ("fail", False, "The run has failed.", "failed"),
+        ("cancel", False, "The run is cancelled.", "cancelled"),
     ],
 )
 async def test_the_page_after_a_repair_has_the_state_to_which_it_has_led(
-    where: str, monkeypatch: pytest.MonkeyPatch, verb: str, is_fixed: bool, state: str
+    where: str, monkeypatch: pytest.MonkeyPatch, verb: str, is_fixed: bool, state: str, color: str
 ) -> None:
     monkeypatch.setattr(run_forms, "_LOOKS_AT_CHANGED_RUNS", 1_000)  # the machine may be busy
     customers = Customers()
@@ -126,6 +134,44 @@ async def test_the_page_after_a_repair_has_the_state_to_which_it_has_led(
         async with mounted(durable) as web:
             answer = await confirm(web, f"{verb}?id=w")
     assert f"Your request to {verb} the run was stored. {state}" in text_of(answer)
+    assert color_of_result(answer) == color
+
+
+async def test_runs_that_are_stuck_again_after_a_resume_of_all_are_counted(
+    where: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(run_forms, "_LOOKS_AT_CHANGED_RUNS", 1_000)
+    customers = Customers()
+    async with process(welcome, path=where, shared={"customers": customers}) as durable:
+        await welcome_in_vain(durable, customers, 2)
+        async with mounted(durable) as web:
+            answer = await confirm(web, await path_for_all(web, "resume"))
+    assert "2 runs below are stuck again" in text_of(answer)
+
+
+@program
+def rating() -> Do[int]:
+    return (yield from free_wait_for_signal("stars", int))
+
+
+@pytest.mark.parametrize(
+    ("name", "value", "outcome", "color"),
+    [
+        ("stars", "5", "The run has succeeded", "succeeded"),
+        ("stars", '"many"', "The run has refused it, and it was set aside: ", "stuck"),
+        ("starz", "5", "No wait has received it", "failed"),
+    ],
+)
+async def test_the_page_after_a_signal_says_what_has_become_of_it(
+    where: str, monkeypatch: pytest.MonkeyPatch, name: str, value: str, outcome: str, color: str
+) -> None:
+    monkeypatch.setattr(run_forms, "_LOOKS_AT_CHANGED_RUNS", 1_000)
+    async with process(rating, path=where) as durable, mounted(durable) as web:
+        await durable.start(rating(), id="r")
+        await until_it_waits(durable, "r")
+        answer = await confirm(web, "signal?id=r", name=name, value=value)
+    assert f"Your signal was stored. {outcome}" in text_of(answer)
+    assert color_of_result(answer) == color
 
 
 @pytest.mark.parametrize("verb", ["resume", "fail"])
@@ -166,8 +212,21 @@ async def test_a_second_confirmation_is_called_a_repetition(
         form = hidden_fields(await web.get(path))
         first = await submit(web, path, form)
         second = await (confirm(web, path) if is_loaded_again else submit(web, path, form))
+        assert (await read(web, f"run?id={run}")).count("cancellation was stored") == 1
     assert "This was a repetition" not in text_of(first)
     assert "This was a repetition" in text_of(second)
+
+
+async def test_a_repeated_form_that_has_done_nothing_gets_its_first_answer(where: str) -> None:
+    await leave_stuck(where, 2)
+    async with viewing(where) as web:
+        path = await path_for_all(web, "resume")
+        form = hidden_fields(await web.get(path))
+        await confirm(web, await path_for_all(web, "terminate"))
+        for _ in "first", "reloaded":
+            answer = text_of(await submit(web, path, form))
+            assert "Not done: 2 runs" in answer
+            assert "stored" not in answer
 
 
 async def test_the_way_back_from_a_repair_of_all_runs_has_no_error(where: str) -> None:
@@ -202,7 +261,10 @@ def ticker() -> Do[object]:
 async def test_a_signal_is_sent_although_the_run_has_had_events_since_the_form(where: str) -> None:
     async with process(ticker, path=where) as durable, mounted(durable) as web:
         await durable.start(ticker(), id="t")
-        form = hidden_fields(await web.get("signal?id=t")) | {"name": "tick", "value": "7"}
+        form = hidden_fields(await web.get("signal?id=t")) | {
+            "name": "tick",
+            "value": "7",
+        }
         for _ in range(3):
             await durable.signal("t", "tick")
         assert "Your signal was stored" in text_of(await submit(web, "signal?id=t", form))

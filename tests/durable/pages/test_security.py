@@ -108,7 +108,10 @@ async def pages_about(where: str, value: object, run: str = "a", **options: Any)
 async def waiting_form(durable: Durable, web: httpx.AsyncClient) -> dict[str, str]:
     await durable.start(approval(), id="a")
     await until_it_waits(durable, "a")
-    return hidden_fields(await web.get("signal?id=a")) | {"name": "approved", "value": '"yes"'}
+    return hidden_fields(await web.get("signal?id=a")) | {
+        "name": "approved",
+        "value": '"yes"',
+    }
 
 
 async def assert_no_signal_has_come(durable: Durable) -> None:
@@ -285,7 +288,7 @@ async def test_a_text_is_redacted_before_it_is_shortened(durable: Durable) -> No
     assert "4242" not in page.text
 
 
-async def test_a_cause_is_redacted_before_the_id_in_it_is_replaced(durable: Durable) -> None:
+async def test_a_cause_that_has_the_id_of_its_run_is_redacted(durable: Durable) -> None:
     with pytest.raises(RunStuck, match="4242"):
         await durable.run(failing("card 4242-4242-7"), id="7")
     async with mounted(durable, redact=r"\d+-\d+-\d+") as web:

@@ -151,6 +151,7 @@ def test_the_cleanup_of_a_stuck_run_lasts_from_the_request_of_the_operator(verb:
             return await durable.history("a")
 
     history = str(simulate(scenario, jitter=0).value)
+    history = history.replace(" (cleanup)", "")
     assert " 2 s  call work -> 2" in history
     assert " 3 s  call work -> 3" in history
     assert " min " not in history

@@ -70,10 +70,12 @@ async def test_causes_are_stuck_runs_first_and_declared_failures_last(
     web: httpx.AsyncClient,
 ) -> None:
     causes = (await read(web, "./")).partition("By cause")[2].partition("All runs")[0]
+    causes = re.sub(r"\d{4}-\d\d-\d\d/\w+", "DAY/NAME", causes)
     assert re.findall(r"(\d+ (?:stuck|failed|retrying) .*?) newest", causes) == [
         (
             "5 stuck collect its step `Gateway.charge` has raised HTTPStatusError: Client error "
-            "'400 Bad Request' for url 'https://gateway.example/charges/<id>/1'"
+            "'400 Bad Request' for url 'https://gateway.example/charges/invoice/DAY/NAME/1' "
+            "(and 4 other messages)"
         ),
         "3 stuck collect The code has changed at Gateway.charge",
         "1 retrying buy Payments.charge has failed with NoAnswer",

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
-from effactor._internal.quoting import class_of, error_text
+from effactor._internal.quoting import JOINERS, class_of, error_text
 from effactor.actors._ask_tell_stop import Tell
 from effactor.actors._errors import HandlerFailed
 from effactor.programs._errors import BranchesFailed, Failed
@@ -161,7 +161,7 @@ def _with_cause(
         return held._replace(cause=cause, way_out=_DEPLOY + or_fail, is_resumable=False)
 
     # Unwrap `HandlerFailed`. Its text includes the actor message, which differs from run to run.
-    shown = error_text(error.cause if isinstance(error, HandlerFailed) else error)
+    shown = error_text(error.cause if isinstance(error, HandlerFailed) else error, keep=JOINERS)
     raised = f"its code has raised {shown}"
     held = held._replace(way_out=_FIX_AND_RESUME + or_fail)
     if ended is not None and ended.has_raised(error):

@@ -16,6 +16,7 @@ What each view reads:
 
 * `run_list`: the list of runs, its order and its filters
 * `causes`: groups stuck, retrying and failed runs by their cause
+* `failed_steps`: the step whose error has ended a run, or that the run is about to retry
 * `one_run`: a run's page, including the place where the code no longer matches the journal
 * `limits`, `replicas`: permits; the worker processes. Actors are read by `storage.actor_queries`.
 * `rounds`: the current round, the waiting signals and the failed rounds of an id

@@ -9,6 +9,7 @@ Invariants:
   is sent twice acts once.
 * A signal's position has a random part, and its idempotency key is derived from its form. So the
   signal counts once even if two processes get the form, and a new form sends a new signal.
+* A run that is being cancelled gets no second cancellation.
 
 A token ignores new events, because it must be possible to cancel or signal a run that loops. It
 includes the start time, which is new in each round, so a form for one round does not act on a later
@@ -28,6 +29,8 @@ from effactor.programs._errors import RunStuck
 from effactor.programs._runs import check_run_id, receives_no_signal_text
 from effactor.programs._signals import is_reserved, why_name_is_refused
 from effactor.topics._errors import Unencodable
+from effactor_interpreters.durable.machine.held_exceptions import HeldException, StoredState
+from effactor_interpreters.durable.pages.causes import HAS_TAKEN_CANCELLATION, STORED_REQUEST
 from effactor_interpreters.durable.pages.one_run import (
     RunRow,
     RunView,
@@ -35,6 +38,7 @@ from effactor_interpreters.durable.pages.one_run import (
     open_waits,
     read_record,
 )
+from effactor_interpreters.durable.pages.queries import select
 from effactor_interpreters.durable.pages.signal_json import parse_signal_json
 from effactor_interpreters.durable.performing.run_steps import signal_text
 from effactor_interpreters.durable.records.formats import (
@@ -50,7 +54,6 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
 
     from effactor_interpreters.durable.interpreter import Durable
-    from effactor_interpreters.durable.machine.held_exceptions import StoredState
     from effactor_interpreters.durable.pages.causes import RunInList
     from effactor_interpreters.storage.database import Database
     from effactor_interpreters.storage.transactions import Transaction
@@ -62,6 +65,10 @@ _COUNT_CANCELLATIONS: Final = """
     SELECT (SELECT count(*) FROM effactor_inbox WHERE run = $1 AND kind = 'cancel')
         + (SELECT count(*) FROM effactor_events WHERE run = $1 AND kind = 'cancel')
 """
+_READ_CANCELLATION: Final = f"""
+    SELECT {STORED_REQUEST} = 'cancellation', {HAS_TAKEN_CANCELLATION}, exception
+    FROM effactor_runs WHERE id = $1
+"""  # noqa: S608 - of constants
 _READ_CIRCUMSTANCES: Final = f"""
     SELECT next_round IS NOT NULL, {RUN_LACKS_WORKER},
         {HAS_NEVER_BEGUN} AND (
@@ -214,15 +221,21 @@ async def read_states(database: Database, runs: Sequence[str]) -> list[StoredSta
     return await database.read(partial(_states, runs))
 
 
-async def was_cancelled_before(database: Database, run: str) -> bool:
+async def is_being_cancelled(database: Database, run: str) -> bool:
     """Return whether a cancellation of *run* is stored, or is being carried out."""
-    [[count]] = await database.read(partial(execute, _COUNT_CANCELLATIONS, as_text(run)))
-    return bool(count)
+    for is_stored, is_taken, exception in await select(database, _READ_CANCELLATION, as_text(run)):
+        # A fork may raise during the cleanup, and then a further cancellation has work to do.
+        held = HeldException.loads(exception)
+        return bool(is_stored or (is_taken and not (held and held.is_interruptible)))
+    return False
 
 
-def new_position_for_signal(record: RunRow) -> str:
-    """Return the position for a new form that sends a signal to the run *record*."""
-    return f"{record.started!r}/{secrets.token_hex(8)}"
+def position_for_signal(record: RunRow, earlier: str = "") -> str:
+    """Return the position for a form that sends a signal to the run *record*.
+
+    It has the random part of the position *earlier*, or else a new one.
+    """
+    return f"{record.started!r}/{earlier.partition('/')[2] or secrets.token_hex(8)}"
 
 
 def signal_name_in(form: Mapping[str, str], record: RunRow) -> str:
@@ -257,6 +270,10 @@ async def apply(durable: Durable, database: Database, verb: Verb, run: str) -> s
         # because a run's origin never changes.
         if refusal := await _read_refusal(database, verb, run):
             raise ActionRefused(refusal)
+        if verb == "cancel" and await is_being_cancelled(database, run):
+            for stored in await read_states(database, [run]):
+                stored.check_cancellation_not_blocked()
+            return ""
         if not await (durable.cancel(run) if verb == "cancel" else durable.terminate(run)):
             raise ActionRefused(_has_ended(run, (await durable.status(run)).state))
     except ValueError as error:

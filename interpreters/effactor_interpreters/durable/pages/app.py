@@ -34,6 +34,7 @@ from effactor_interpreters.durable.pages.site import (
     unreadable_address,
 )
 from effactor_interpreters.durable.sql import routing
+from effactor_interpreters.storage.actor_queries import WaitingMessages
 from effactor_interpreters.storage.errors import StoreFailed
 
 if TYPE_CHECKING:
@@ -91,9 +92,11 @@ class RunsApp:
             )
         runs = await run_list.read_page(self._database, selection)
         set_aside = 0
+        waiting = WaitingMessages()
         store_failure = ""
         try:
             set_aside = await self._actors.count_set_aside()
+            waiting = await self._actors.count_waiting()
         except StoreFailed as error:  # the actors may have a database of their own
             store_failure = str(error)
         return await self._site.page(
@@ -104,6 +107,7 @@ class RunsApp:
             programs=await run_list.read_programs(self._database),
             groups=groups,
             set_aside=set_aside,
+            waiting=waiting,
             store_failure=store_failure,
             failed_rounds=failed_rounds,
             listed_failed_rounds=_LISTED_FAILED_ROUNDS,

@@ -2,24 +2,34 @@
 
 Runs that have an error are grouped by their workflow, the step and the error's class. The error's
 message plays no part, because it often has data of the run, as in "no such customer: 7".
+
+Invariants:
+
+* A run's text is shown as it was stored. Only the key of its group leaves data out.
+* The key does not depend on the run's id.
 """
 
 from __future__ import annotations
 
 import re
 from dataclasses import dataclass, field
-from functools import cached_property
+from functools import cached_property, partial
 from hashlib import blake2b
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from effactor._internal.quoting import one_line, redacted
+from effactor._internal.quoting import JOINERS, one_line
 from effactor_interpreters.durable.machine.held_exceptions import HeldException
 from effactor_interpreters.durable.machine.journal_comparison import entry_in_phrase
 from effactor_interpreters.durable.machine.positions import PAUSE
+from effactor_interpreters.durable.pages.failed_steps import (
+    SEARCHED_EVENTS,
+    LastAttempt,
+    of_ending_error,
+    read_failed_attempts,
+)
 from effactor_interpreters.durable.pages.queries import select
-from effactor_interpreters.durable.performing.run_steps import RETURN_PERMIT
 from effactor_interpreters.durable.records.damage import difference_in, readable
-from effactor_interpreters.durable.records.events import FAILED, State, function_in_description
+from effactor_interpreters.durable.records.events import State, function_in_description
 from effactor_interpreters.durable.records.formats import (
     needs_later_release,
 )
@@ -28,26 +38,31 @@ from effactor_interpreters.durable.sql.run_formats import (
     LATER_FORMAT,
 )
 from effactor_interpreters.durable.sql.run_ownership import REPAIRED
+from effactor_interpreters.storage.transactions import execute
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Callable, Mapping
 
     from effactor_interpreters.storage.database import Database
+    from effactor_interpreters.storage.transactions import Transaction
 
 GROUPED_RUNS: Final = 1_000
 """How many runs of each state we group by cause. We take the newest runs."""
 
-_LONGEST_CAUSE: Final = 200  # the maximum length of a cause's text, in characters
+_LONGEST_CAUSE: Final = 600  # in characters; it has room for all that a run stores of a message
+_LONGEST_TITLE: Final = 200  # the same for the text of a group
 _ALL_RUNS: Final = 2**31 - 1
-_LONGEST_REASON: Final = 4_000  # we cut a reason to this length before we replace ids in it
-_RANDOM_ID: Final = re.compile(r"\b[0-9a-f]{8}(?:-?[0-9a-f]{4}){3}-?[0-9a-f]{12}\b")
+# What differs from run to run in a text that has no error class: strings, paths and UUIDs.
+_DATA: Final = re.compile(
+    r"""(?<!\w)(?:'(?:[^'\\]|\\.)*'|"(?:[^"\\]|\\.)*")|(?<!\S)/\S+"""
+    r"|\b[0-9a-f]{8}(?:-?[0-9a-f]{4}){3}-?[0-9a-f]{12}\b"
+)
 _ERROR_CLASS: Final = re.compile(r'\{"\$(?:failed|died)":\{"\$(?:[^"]*[:.])?(?P<name>\w+)"')
 # These match the text of a stuck or a failed run up to the end of the error's class. We read that
 # text because no other column has the class: a stored exception may be a wrapper, or be missing.
 # `stuck_reasons` writes the first, and `error_text` the second.
 _UP_TO_CLASS_OF_STUCK: Final = re.compile(r".*?(?:has raised|ended with|failed with|is over:) \w+")
 _UP_TO_CLASS_OF_FAILED: Final = re.compile(r"\w+(?=: |\(|$)")
-_BEFORE_TAG: Final = '{"$failed":{"'
 _ORDER: Final = ("stuck", "failed", "running")
 
 # Put `SELECT column` before this text to get a subquery that reads a run's last event. Unlike a
@@ -55,40 +70,6 @@ _ORDER: Final = ("stuck", "failed", "running")
 # a join will do.
 # https://www.postgresql.org/docs/11/indexes-ordering.html
 _OF_LAST_EVENT: Final = "FROM effactor_events WHERE run = id ORDER BY n DESC LIMIT 1"
-# An SQL condition that is true if the event row `outcome` is the result of a step that releases a
-# `Limit` permit. We recognize these steps by name, but only the event that started a step has its
-# name. So we search the previous 50 events. That is far enough back, because these steps end
-# quickly.
-_RETURNS_PERMIT: Final = f"""EXISTS (
-    SELECT 1 FROM effactor_events AS earlier
-    WHERE earlier.run = outcome.run AND earlier.n BETWEEN outcome.n - 50 AND outcome.n
-    AND {{POSITION}}(
-        earlier.reaction, '"' || outcome.key || '","kind":"step","name":"{RETURN_PERMIT}'
-    ) > 0
-)"""  # noqa: S608 - of constants
-
-
-def _error_tag_of(body: str) -> str:
-    """Return the SQL for `error_tag` of a column, with NULL in place of an empty tag."""
-    start = f"""replace(substr({body}, 1, 200), '{{"$died"', '{{"$failed"')"""
-    start = f"""replace({start}, '$registered":["', '')"""
-    rest = f"substr({start}, {len(_BEFORE_TAG) + 1})"
-    tag = f"""substr({rest}, 1, {{POSITION}}({rest}, '"'))"""
-    return f"CASE WHEN substr({start}, 1, {len(_BEFORE_TAG)}) = '{_BEFORE_TAG}' THEN {tag} END"
-
-
-# The description of the step whose error has failed a run. The last step that has failed may belong
-# to a cleanup, so the class of its error must be that of the run's. Like the page of the run, we
-# search only the last 200 events.
-_FAILED_STEP: Final = f"""(
-    SELECT (
-        SELECT what FROM effactor_events AS outcome
-        WHERE outcome.run = ending.run AND outcome.n > ending.n - 200
-        AND outcome.kind = 'step' AND outcome.detail = '{FAILED}'
-        AND {_error_tag_of("outcome.body")} = {_error_tag_of("ending.body")}
-        ORDER BY outcome.n DESC LIMIT 1
-    ) FROM effactor_events AS ending WHERE ending.run = id ORDER BY ending.n DESC LIMIT 1
-)"""  # noqa: S608 - of constants
 STORED_REQUEST: Final = f"""CASE
     WHEN state NOT IN ('running', 'stuck') THEN ''
     WHEN inbox_count > 0 AND (
@@ -102,23 +83,30 @@ END"""  # noqa: S608 - of constants
 
 It is "cancellation", "repair" after a `resume` or `fail`, or empty.
 """
-# The SQL columns that show why a run is stuck, retrying or failed. A run counts as retrying while
-# it waits for its next attempt after a step has failed or timed out. We read only the start of an
-# event's `body`, which is enough to see the kind of outcome and the error's class.
-_CAUSE_COLUMNS: Final = f"""
+HAS_TAKEN_CANCELLATION: Final = f"""CASE
+    WHEN state IN ('running', 'stuck') AND inbox_count > 0 THEN (
+        SELECT count(*) FROM (
+            SELECT kind FROM effactor_events WHERE run = id ORDER BY n DESC LIMIT {SEARCHED_EVENTS}
+        ) AS latest WHERE kind = 'cancel'
+    ) > 0
+    ELSE false
+END"""  # noqa: S608 - of constants
+"""An SQL column of `effactor_runs`: whether the run has got its cancellation, but has not ended."""
+# The SQL columns that show why a run is stuck or has failed. We read only the start of the last
+# event's `body`, which is enough to see the kind of outcome.
+_SHARED_COLUMNS: Final = f"""
     id, program, state, started, state_changed, reason, difference, exception,
     CASE WHEN state = 'failed' THEN (SELECT substr(body, 1, 8) {_OF_LAST_EVENT}) END,
-    CASE WHEN state = 'running' AND (SELECT waits {_OF_LAST_EVENT}) LIKE '%{PAUSE}%' THEN (
-        SELECT substr(body, 1, 200) || '\n' || what FROM effactor_events AS outcome
-        WHERE run = id AND kind IN ('step', 'timeout') AND NOT {_RETURNS_PERMIT}
-        ORDER BY n DESC LIMIT 1
-    ) END, {LATER_FORMAT}, {STORED_REQUEST},
-    CASE WHEN state = 'failed' THEN {_FAILED_STEP} END
-"""  # noqa: S608 - of constants
-LIST_COLUMNS: Final = (
-    f"{_CAUSE_COLUMNS}, (SELECT at {_OF_LAST_EVENT}), (SELECT waits {_OF_LAST_EVENT})"
-)
-"""The SELECT list that reads a `RunInList` from `effactor_runs`."""
+    {LATER_FORMAT}, {STORED_REQUEST}, {of_ending_error("what")}
+"""
+_CAUSE_COLUMNS: Final = f"""{_SHARED_COLUMNS}, CASE WHEN state = 'running' THEN (
+    SELECT CASE WHEN waits LIKE '%{PAUSE}%' THEN waits END {_OF_LAST_EVENT}
+) END"""
+LIST_COLUMNS: Final = f"""
+    {_SHARED_COLUMNS}, (SELECT waits {_OF_LAST_EVENT}), (SELECT at {_OF_LAST_EVENT}),
+    {HAS_TAKEN_CANCELLATION}
+"""
+"""The SELECT list for `read_runs`."""
 
 
 class RunInList(NamedTuple):
@@ -127,12 +115,14 @@ class RunInList(NamedTuple):
     Attributes:
         exception: The encoded `HeldException` at which the run is stuck, or empty.
         exit_start: The first characters of a failed run's encoded outcome.
-        attempt: The last step or timeout, if the run is waiting to retry. The first line is the
-            start of its encoded outcome, and the second line is its description.
         later_format: The run's format, if this release cannot read it.
         request: See `STORED_REQUEST`.
         failed_step: The description of the step whose error has failed the run, if there is one.
-        changed: The time of the run's last event. `read_causes` leaves this and *waits* as None.
+        waits: The column `waits`. `read_causes` reads it only if the run pauses, and reads neither
+            *changed* nor *is_cancelling*.
+        changed: The time of the run's last event.
+        is_cancelling: See `HAS_TAKEN_CANCELLATION`.
+        attempt: The failed attempt, if the run is waiting to retry.
     """
 
     id: str
@@ -144,12 +134,13 @@ class RunInList(NamedTuple):
     difference: str
     exception: str
     exit_start: str | None
-    attempt: str | None
     later_format: int | None = None
     request: str = ""
     failed_step: str | None = None
-    changed: float | None = None
     waits: str | None = None
+    changed: float | None = None
+    is_cancelling: bool = False
+    attempt: LastAttempt | None = None
 
     @property
     def is_declared(self) -> bool:
@@ -159,38 +150,33 @@ class RunInList(NamedTuple):
     @property
     def cause(self) -> str:
         """Why the run is stuck, is retrying or has failed; otherwise empty."""
-        return self._step_prefix + self._problem
-
-    @property
-    def _step_prefix(self) -> str:
-        if self.failed_step is None or self.later_format is not None:
-            return ""
-        return f"{_step_name(self.failed_step)} has failed with "
-
-    @property
-    def _problem(self) -> str:
-        if self.later_format is not None:
-            return f"It {needs_later_release(self.later_format)}"
-        if self.state == "running":
-            return "" if self.attempt is None else _cause_of_retry(self.attempt)
-        difference = difference_in(self.difference)
-        if difference is not None and (entry := entry_in_phrase(difference.stored)):
-            return f"The code has changed at {_step_name(entry)}"
-        held = HeldException.loads(self.exception) if self.state == "stuck" else None
-        reason = self.reason if held is None else held.cause
-        # Redact before we replace ids. The user's pattern might no longer match a secret once part
-        # of it is replaced.
-        reason = redacted(reason)[:_LONGEST_REASON]
-        reason = _RANDOM_ID.sub("<uuid>", _without_id(reason, self.id))
-        return one_line(reason, _LONGEST_CAUSE)
+        text = self._step_prefix(_step_name) + self._problem(_step_name)
+        return one_line(text, _LONGEST_CAUSE, keep=JOINERS)
 
     @property
     def shared_cause(self) -> str:
-        """The `cause` without the message of its error. Runs are grouped by this text."""
-        problem = self._problem
+        """The `cause` without the message of its error, and without data. It is never shown."""
+        problem = self._problem(_step_name_without_data)
         pattern = _UP_TO_CLASS_OF_FAILED if self.state == "failed" else _UP_TO_CLASS_OF_STUCK
         match = pattern.match(problem) if self.state == "failed" or self.exception else None
-        return self._step_prefix + (problem if match is None else match[0])
+        shared = _DATA.sub("", problem[:_LONGEST_CAUSE]) if match is None else match[0]
+        return self._step_prefix(_step_name_without_data) + shared
+
+    def _step_prefix(self, name_of: Callable[[str], str]) -> str:
+        if self.failed_step is None or self.later_format is not None:
+            return ""
+        return f"{name_of(self.failed_step)} has failed with "
+
+    def _problem(self, name_of: Callable[[str], str]) -> str:
+        if self.later_format is not None:
+            return f"It {needs_later_release(self.later_format)}"
+        if self.state == "running":
+            return "" if self.attempt is None else _cause_of_retry(self.attempt, name_of)
+        difference = difference_in(self.difference)
+        if difference is not None and (entry := entry_in_phrase(difference.stored)):
+            return f"The code has changed at {name_of(entry)}"
+        held = HeldException.loads(self.exception) if self.state == "stuck" else None
+        return self.reason if held is None else held.cause
 
 
 @dataclass
@@ -213,7 +199,7 @@ class CauseGroup:
         """The cause of the newest run, with a remark if other runs have other messages."""
         others = self.other_messages
         remark = f" (and {others:,} other message{'s' if others > 1 else ''})" if others else ""
-        return self.runs[0].cause + remark
+        return one_line(self.runs[0].cause, _LONGEST_TITLE, keep=JOINERS) + remark
 
     @property
     def key(self) -> str:
@@ -222,14 +208,11 @@ class CauseGroup:
         return blake2b(text.encode(), digest_size=8).hexdigest()
 
 
-def _cause_of_retry(attempt: str) -> str:
-    body, _, text = attempt.partition("\n")
-    if not body:
-        return f"A {text} has passed"
-    if not body.startswith(('{"$failed"', '{"$died"')):
-        return ""
-    failed = f"{_step_name(text)} has failed"
-    error = _ERROR_CLASS.match(body)
+def _cause_of_retry(attempt: LastAttempt, name_of: Callable[[str], str]) -> str:
+    if attempt.is_timeout:
+        return f"A {attempt.what} has passed"
+    failed = f"{name_of(attempt.what)} has failed"
+    error = _ERROR_CLASS.match(attempt.body_start)
     return failed if error is None else f"{failed} with {error['name']}"
 
 
@@ -237,15 +220,16 @@ def _step_name(text: str) -> str:
     return function_in_description(one_line(text, _LONGEST_CAUSE))
 
 
-def _without_id(reason: str, run: str) -> str:
-    """Replace the run's id in *reason* with "<id>", unless it is part of a longer word."""
-    if not run:  # only a damaged row has an empty id
-        return reason
-    text, *rest = reason.split(run)
-    for following in rest:
-        is_whole = not text[-1:].isalnum() and not following[:1].isalnum()
-        text += ("<id>" if is_whole else run) + following
-    return text
+def _step_name_without_data(text: str) -> str:
+    return function_in_description(_DATA.sub("", text[:_LONGEST_CAUSE]))
+
+
+def read_runs(sql: str, *values: object) -> Transaction[list[RunInList]]:
+    """Run a query for `LIST_COLUMNS`, and add the failed attempt to each run that is retrying."""
+    runs = [readable(RunInList(*row)) for row in (yield from execute(sql, *values))]
+    waits = {run.id: run.waits for run in runs if run.state == "running"}
+    attempts = yield from read_failed_attempts(waits)
+    return [run._replace(attempt=attempts[run.id]) if run.id in attempts else run for run in runs]
 
 
 async def read_causes(
@@ -263,8 +247,7 @@ async def read_causes(
     """  # noqa: S608 - the values are parameters
     groups: dict[object, CauseGroup] = {}
     for state in states:
-        for row in await select(database, sql, state, most, program):
-            run = readable(RunInList(*row))
+        for run in await database.read(partial(read_runs, sql, state, most, program)):
             if cause := run.shared_cause:
                 key = (run.state, run.program, cause, run.is_declared)
                 if key not in groups:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from importlib.util import find_spec
 from typing import Final, final, override
 
-from effactor._internal.quoting import one_line
+from effactor._internal.quoting import JOINERS, one_line
 from effactor_interpreters.durable.pages.one_run import RunView
 from effactor_interpreters.durable.pages.timeline import TimelineRow
 from effactor_interpreters.durable.pages.times import duration_text
@@ -33,14 +33,16 @@ class RunHistory:
         if self._view.first:
             lines.append(f"{self._view.first:,} earlier events are not shown")
         lines += map(_line_of, self._view.rows)
-        shortened = [one_line(line, _LINE_WIDTH) for line in lines]
+        shortened = [one_line(line, _LINE_WIDTH, keep=JOINERS) for line in lines]
         reason = self._view.stuck_descendants or record.reason
         if record.request:
             reason = "; ".join(filter(None, [f"its {record.request} is stored", reason]))
+        elif record.is_cancelling:
+            reason = "; ".join(filter(None, ["it is being cancelled", reason]))
         state = f"{record.state}: {reason}" if reason else record.state
         # This line gets a higher length limit, because the advice for the operator comes at its
         # end.
-        return "\n".join([*shortened, one_line(state, _LONGEST_STATE)])
+        return "\n".join([*shortened, one_line(state, _LONGEST_STATE, keep=JOINERS)])
 
     def _repr_html_(self) -> str | None:
         """Return HTML for a notebook. Without Jinja2, return None, so that it shows the repr."""
@@ -55,7 +57,9 @@ class RunHistory:
 def _line_of(row: TimelineRow) -> str:
     number = "" if row.number is None else row.number
     duration = duration_text(row.ended - row.began) if row.has_duration else ""
-    words = [row.name] if row.folded else [row.kind, row.name, row.receiver]
+    words = [row.name] if row.kind == "more" else [row.kind, row.name, row.receiver]
+    if row.is_cleanup:
+        words.append("(cleanup)")
     outcome = "waiting" if row.is_open else row.note
     if not outcome and row.value is not None:
         outcome = f"failed: {row.value.first_line}" if row.has_failed else row.value.first_line

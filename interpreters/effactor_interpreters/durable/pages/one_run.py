@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple
@@ -11,10 +12,15 @@ from effactor.programs._errors import RunStuck
 from effactor.programs._signals import is_reserved
 from effactor_interpreters.durable.machine.held_exceptions import HeldException
 from effactor_interpreters.durable.machine.journal_comparison import words_of_phrase
-from effactor_interpreters.durable.machine.positions import PAUSE
 from effactor_interpreters.durable.pages import timeline
-from effactor_interpreters.durable.pages.causes import STORED_REQUEST
+from effactor_interpreters.durable.pages.causes import HAS_TAKEN_CANCELLATION, STORED_REQUEST
+from effactor_interpreters.durable.pages.failed_steps import (
+    LastAttempt,
+    of_ending_error,
+    read_failed_attempts,
+)
 from effactor_interpreters.durable.pages.queries import select
+from effactor_interpreters.durable.pages.replicas import is_alive
 from effactor_interpreters.durable.pages.rounds import read_rounds
 from effactor_interpreters.durable.pages.value_trees import ValueTree, argument_trees, stored_tree
 from effactor_interpreters.durable.performing.run_steps import signal_text
@@ -30,7 +36,6 @@ from effactor_interpreters.durable.records.events import (
     JournalEvent,
     RunWait,
     State,
-    error_tag,
     name_in_description,
 )
 from effactor_interpreters.durable.records.formats import (
@@ -68,7 +73,8 @@ _READ_RUN: Final = f"""
     SELECT id, program, state, started, state_changed, generation,
         CASE WHEN reason = '{REPAIRED}' THEN '' ELSE reason END, difference, exception,
         {LATEST_VALUE}, owner, inbox_count, coalesce(n, 0), coalesce(waits, '[]'),
-        coalesce(CASE WHEN state = 'failed' THEN detail END, ''), {STORED_REQUEST}, {LATER_FORMAT}
+        coalesce(CASE WHEN state = 'failed' THEN detail END, ''), {STORED_REQUEST},
+        {HAS_TAKEN_CANCELLATION}, {LATER_FORMAT}
     FROM effactor_runs LEFT JOIN effactor_events ON run = id
         AND n = (SELECT max(n) FROM effactor_events WHERE run = $1)
     WHERE id = $1
@@ -91,10 +97,12 @@ _READ_ENDS: Final = """
     WHERE run = $1 AND (n = 0 OR n = $2 AND kind = 'end') AND n IN (0, $2) ORDER BY n
 """
 _FIND_POSITION: Final = "SELECT min(n) FROM effactor_events WHERE run = $1 AND key = $2"
-# The outcomes of the step with the name $3, up to the event $2. A resumed outcome is set aside.
+_FIND_ENDING_ERROR: Final = f"SELECT {of_ending_error('n')} FROM effactor_runs WHERE id = $1"  # noqa: S608 - of constants
+# The outcomes of the step with the name $3 in the branch $4, up to the event $2. A resumed outcome
+# is set aside.
 _OUTCOMES_OF_STEP: Final = """
     FROM effactor_events WHERE run = $1 AND n <= $2 AND kind IN ('step', 'set aside')
-        AND substr(what || '(', 1, length($3) + 1) = $3 || '('
+        AND substr(what || '(', 1, length($3) + 1) = $3 || '(' AND substr(key, 1, length($4)) = $4
 """
 _COUNT_FAILURES: Final = f"""
     SELECT count(*) {_OUTCOMES_OF_STEP} AND n > coalesce((
@@ -127,7 +135,7 @@ class RunRow(NamedTuple):
     """A row of `effactor_runs`, plus three fields from the run's last journal event.
 
     Those fields are `last_number`, `waits`, and the `traceback` of a failed run. The SQL migration
-    files document the columns, and `STORED_REQUEST` explains `request`.
+    files document the columns, and `causes` explains `request` and `is_cancelling`.
     """
 
     id: str
@@ -146,6 +154,7 @@ class RunRow(NamedTuple):
     waits: str
     traceback: str
     request: str
+    is_cancelling: bool
 
     @property
     def is_unfinished(self) -> bool:
@@ -215,7 +224,8 @@ class RunView:
         start: The first event: the start of the run, or its latest `Again`.
         end: The last event, if the run has ended.
         failed_row: The step that the run is retrying, or whose error has failed the run.
-        attempts: How often the step that the run is retrying has failed in a row.
+        attempts: How often the step that the run is retrying has failed in a row; 0 if unknown.
+        has_lost_worker: Whether the worker that has the run is dead.
         checkpoints: The latest checkpoints, by the position of their step.
         stuck_descendants: A message naming the stuck runs that block this run, or "".
         stuck_runs: The ids of those stuck runs.
@@ -235,6 +245,7 @@ class RunView:
     difference: CodeDifference | None
     failed_row: TimelineRow | None
     attempts: int
+    has_lost_worker: bool
     inbox: list[WaitingItem]
     unread_signals: list[str]
     relatives: statuses.Relatives
@@ -275,6 +286,20 @@ class RunView:
     @property
     def waits(self) -> list[RunWait]:
         return open_waits(self.record.waits)
+
+    def status_of_open(self, row: TimelineRow) -> str:
+        """Say how a step or wait without an outcome stands."""
+        if not row.is_step:
+            return "waiting"
+        if self.has_lost_worker:
+            return "its worker is gone"
+        return "waits for a worker" if self.record.owner is None else "in flight"
+
+    @property
+    def latest_signal(self) -> TimelineRow | None:
+        """The row of the last signal from a user."""
+        signals = [row for row in self.rows if row.kind == "signal" and row.number]
+        return signals[-1] if signals else None
 
     @property
     def waits_only_in_inboxes(self) -> bool:
@@ -365,7 +390,8 @@ async def read_run(
             builder.mark_unread(unread)
         if not builder.lacks_beginnings:
             break
-    failed_row = _failed_row(rows, record, end, waits)
+    attempt = await _read_failed_attempt(database, record)
+    failed_row = await _read_failed_row(database, record, attempt, rows)
     shown_rows = timeline.fold(rows)
     axis_start = min((row.began for row in rows), default=ends[0].at)
     latest = await database.read(partial(checkpoints.read_latest, run, EVENTS_PER_PAGE))
@@ -384,7 +410,8 @@ async def read_run(
         gaps=timeline.place(shown_rows, axis_start),
         difference=difference,
         failed_row=failed_row,
-        attempts=await _count_failures(database, record, failed_row, events),
+        attempts=0 if attempt is None else await _count_failures(database, attempt),
+        has_lost_worker=record.owner is not None and not await is_alive(database, record.owner),
         inbox=inbox,
         unread_signals=[name for name in unread if not is_reserved(name)],
         relatives=await database.read(partial(statuses.relatives, run)),
@@ -448,35 +475,40 @@ def _difference_of(record: RunRow) -> CodeDifference | None:
     )
 
 
-def _failed_row(
-    rows: list[TimelineRow], run: RunRow, end: JournalEvent | None, waits: list[RunWait]
+async def _read_failed_attempt(database: Database, record: RunRow) -> LastAttempt | None:
+    if record.state != "running":
+        return None
+    attempts = await database.read(partial(read_failed_attempts, {record.id: record.waits}))
+    return attempts.get(record.id)
+
+
+async def _read_failed_row(
+    database: Database, record: RunRow, attempt: LastAttempt | None, rows: list[TimelineRow]
 ) -> TimelineRow | None:
-    if run.state == "failed":
-        # The last failed step may belong to a compensation, so look for the step whose error class
-        # matches the run's error.
-        tag = "" if end is None else error_tag(end.body)
-        failed = [row for row in rows if row.has_failed and row.error_tag == tag]
-        return failed[-1] if tag and failed else None
-    if any(PAUSE in wait.position for wait in waits):
-        outcomes = [row for row in rows if (row.value or row.is_long) and not row.is_received]
-        if outcomes and outcomes[-1].has_failed:
-            return outcomes[-1]
-    return None
+    """Return the row of the failed *attempt*, or of the error that has ended the run."""
+    number: object = None if attempt is None else attempt.number
+    if record.state == "failed":
+        numbers = await select(database, _FIND_ENDING_ERROR, record.id)
+        number = numbers[0][0] if numbers else None
+    if not is_count(number):
+        return None
+    if not any(row.number == number for row in rows):  # the event is on another page
+        found = await select(database, _READ_EVENTS, record.id, number, number, _LONGEST_BODY, -1)
+        events = [readable(JournalEvent(*columns)) for *columns, _length in found]
+        rows = timeline.TimelineBuilder("", (), defaultdict(int)).rows(events, (), 0)
+    return next((row for row in rows if row.number == number), None)
 
 
-async def _count_failures(
-    database: Database, record: RunRow, failed: TimelineRow | None, events: list[JournalEvent]
-) -> int:
-    """Count how often the step in the row *failed* has failed since its last success.
+async def _count_failures(database: Database, attempt: LastAttempt) -> int:
+    """Count how often the step of *attempt* has failed in its branch since its last success.
 
-    The database counts, because most of the attempts may be on earlier pages.
+    The database counts, because most of the attempts may be on earlier pages. It does not count
+    timeouts and child runs, so the result may be 0.
     """
-    if failed is None or record.state != "running":
-        return 0
-    event = next(each for each in events if each.number == failed.number)
-    name = as_text(name_in_description(event.what))
-    [[count]] = await select(database, _COUNT_FAILURES, record.id, event.number, name)
-    return max(int(count), 1)  # the query does not count the failure of a child run
+    name = as_text(name_in_description(attempt.what))
+    values = (attempt.run, attempt.number, name, attempt.branch)
+    [[count]] = await select(database, _COUNT_FAILURES, *values)
+    return int(count)
 
 
 def _by_step(latest: checkpoints.LatestCheckpoints) -> dict[str, list[CheckpointLine]]:

@@ -6,7 +6,7 @@ URLs and forms are not redacted, because the page could not work otherwise.
 
 from __future__ import annotations
 
-from functools import cache
+from functools import cache, partial
 from importlib.resources import files
 from typing import Any, Final
 from urllib.parse import urlencode
@@ -14,11 +14,11 @@ from urllib.parse import urlencode
 import jinja2
 from markupsafe import Markup, escape
 
-from effactor._internal.quoting import one_line, printable, redacted
+from effactor._internal.quoting import JOINERS, one_line, printable, redacted
 from effactor_interpreters.durable.pages.one_run import open_waits
 from effactor_interpreters.durable.pages.times import duration_text, relative_text, utc_text
-from effactor_interpreters.durable.pages.value_trees import stored_tree
-from effactor_interpreters.storage.actor_queries import message_in
+from effactor_interpreters.durable.pages.value_trees import stored_tree, with_joiners
+from effactor_interpreters.storage.actor_queries import actor_at, actor_named, message_in
 
 _PACKAGE: Final = "effactor_interpreters.durable.pages"
 
@@ -51,7 +51,7 @@ def _printed(value: object) -> object:
     if type(value) is not str:
         return value
     text = redacted(value)
-    return text if text.isprintable() else printable(text)
+    return text if text.isprintable() else printable(text, keep=JOINERS)
 
 
 @cache
@@ -68,10 +68,13 @@ def _environment(*, has_server: bool) -> jinja2.Environment:
     # We annotate with `Any`, because type checkers infer the types of Jinja2's `filters` and
     # `globals` from its built-in entries.
     filters: dict[str, Any] = {
+        "actor_at": actor_at,
+        "actor_named": actor_named,
         "ago": relative_text,
         "count": "{:,}".format,
         "duration": duration_text,
-        "line": one_line,
+        "joined": with_joiners,
+        "line": partial(one_line, keep=JOINERS),
         "message": message_in,
         "tree": stored_tree,
         "unredacted": escape,

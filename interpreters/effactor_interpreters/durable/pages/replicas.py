@@ -17,6 +17,7 @@ _READ_REPLICAS: Final = """
         programs, only_programs
     FROM effactor_replicas ORDER BY name
 """
+_HAS_LEASE: Final = "SELECT expires > {NOW} FROM effactor_replicas WHERE name = $1"
 # A client can start runs before the first worker has stored the name of the service.
 _READ_SERVICE_AND_FIRST_RUN: Final = """
     SELECT (SELECT min(name) FROM effactor_service), (SELECT min(id) FROM effactor_runs),
@@ -45,10 +46,24 @@ class ListedReplica(NamedTuple):
 async def read_replicas(database: Database) -> list[ListedReplica]:
     """List the replicas, including dead replicas whose runs nobody has taken over yet."""
     replicas = [_replica_of(row) for row in await select(database, _READ_REPLICAS)]
+    is_living = _is_file_owned(database)
+    if is_living is None:
+        return replicas
+    return [each._replace(is_living=is_living, lease_left=None) for each in replicas]
+
+
+async def is_alive(database: Database, replica: str) -> bool:
+    """Return whether `read_replicas` would list *replica* as living."""
+    rows = await select(database, _HAS_LEASE, replica)
+    is_owned = _is_file_owned(database)
+    return any(has_lease if is_owned is None else is_owned for [has_lease] in rows)
+
+
+def _is_file_owned(database: Database) -> bool | None:
+    """Return whether a worker holds the lock of an SQLite file; None if replicas have leases."""
     if isinstance(database, SqliteDatabase) and not database.is_server:
-        is_living = database.has_owner()
-        return [each._replace(is_living=is_living, lease_left=None) for each in replicas]
-    return replicas
+        return database.has_owner()
+    return None
 
 
 async def has_workflows(database: Database) -> bool:

@@ -4,6 +4,8 @@ Invariants:
 
 * Each change is logged, with its user.
 * A result says only what is known: most requests are stored, and a worker carries them out later.
+* The address of a signal's form has its position and its suggested name. The Back button loads that
+  address again, and so gets the same form.
 """
 
 from __future__ import annotations
@@ -21,6 +23,7 @@ from effactor_interpreters.durable.pages import actions, run_list
 from effactor_interpreters.durable.pages.actions import VERBS, ActionPreview, Verb
 from effactor_interpreters.durable.pages.causes import read_group
 from effactor_interpreters.durable.pages.one_run import open_waits, read_run
+from effactor_interpreters.durable.pages.queries import select
 from effactor_interpreters.durable.pages.rendering import address
 from effactor_interpreters.durable.pages.replicas import read_replicas
 from effactor_interpreters.durable.pages.site import HEADERS, LARGEST_NUMBER, LOG, PostedForms
@@ -41,6 +44,9 @@ _LISTED_RUNS: Final = 100
 # After an action we wait for up to a second, so that the page shows the state to which it has led.
 _LOOKS_AT_CHANGED_RUNS: Final = 10
 _SECONDS_BETWEEN_LOOKS: Final = 0.1
+_HAS_UNREAD_INBOX: Final = """
+    SELECT 1 FROM effactor_runs WHERE id {IN $1} AND state = 'running' AND inbox_read < inbox_count
+"""
 
 
 @dataclass
@@ -80,7 +86,7 @@ class RunForms:
         self, user: str, action: _Change, run: str, form: dict[str, str], outcome: _Outcome
     ) -> None:
         """Perform *action*, log it, and add it to *outcome*; or raise `ActionRefused`."""
-        is_repeated = action == "cancel" and await actions.was_cancelled_before(self._database, run)
+        is_repeated = action == "cancel" and await actions.is_being_cancelled(self._database, run)
         why_it_waits = await actions.perform(self._site.durable, self._database, action, run, form)
         # Log only the signal's name, because its value may be a secret.
         name = form.get("name", "").strip()
@@ -95,7 +101,8 @@ class RunForms:
         runs = await run_list.read_listed(self._database, ids)
         if any(replica.is_living for replica in await read_replicas(self._database)):
             for _ in range(_LOOKS_AT_CHANGED_RUNS):
-                if not any(map(_is_about_to_change, runs)):
+                has_inbox = await select(self._database, _HAS_UNREAD_INBOX, ids)
+                if not has_inbox and not any(map(_is_about_to_change, runs)):
                     break
                 await asyncio.sleep(_SECONDS_BETWEEN_LOOKS)
                 runs = await run_list.read_listed(self._database, ids)
@@ -107,7 +114,7 @@ class RunForms:
         user = await self._site.require(request, action)
         run = request.query_params.get("id", "")
         if request.method != "POST":
-            return await self._confirmation(action, run, {}, "")
+            return await self._confirmation(action, request, {}, "")
         fields: dict[str, str] = {}
 
         async def act(form: Form) -> _Outcome:
@@ -119,7 +126,7 @@ class RunForms:
         try:
             outcome, is_repeated_form = await self._forms.act_once(request, user, act)
         except actions.ActionRefused as refusal:
-            return await self._confirmation(action, run, fields, str(refusal))
+            return await self._confirmation(action, request, fields, str(refusal))
         is_repetition = is_repeated_form or bool(outcome.repeated)
         if reason := outcome.waiting.get(run):
             return await self._site.page(
@@ -130,12 +137,22 @@ class RunForms:
         return RedirectResponse(target, 303, HEADERS)
 
     async def _confirmation(
-        self, action: _Change, run: str, form: dict[str, str], problem: str
+        self, action: _Change, request: Request, form: dict[str, str], problem: str
     ) -> Response:
+        given = request.query_params
+        run = given.get("id", "")
         view = await read_run(self._database, run, self._site.engine.now(), LARGEST_NUMBER)
+        signals = actions.awaited_signals(view)
         if action == "signal":
+            position = given.get("position", "")
+            if problem:  # the id may have begun a new round
+                position = actions.position_for_signal(view.record, position)
+            elif not position:
+                position = actions.position_for_signal(view.record)
+                target = address("signal", id=run, position=position, name=next(iter(signals), ""))
+                return RedirectResponse(target, 303, HEADERS)
             refusal = "" if view.record.is_unfinished else "the run has ended"
-            preview = ActionPreview(run, actions.new_position_for_signal(view.record), refusal)
+            preview = ActionPreview(run, position, refusal)
         else:
             [preview] = await actions.read_previews(self._database, action, [view.record])
         return await self._site.page(
@@ -144,7 +161,8 @@ class RunForms:
             action=action,
             view=view,
             preview=preview,
-            signals=actions.awaited_signals(view),
+            signals=signals,
+            suggested_name=given.get("name", ""),
             form=form,
             problem=problem,
         )

@@ -5,12 +5,13 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from effactor_interpreters.durable.pages.causes import LIST_COLUMNS, RunInList
+from effactor_interpreters.durable.pages.causes import LIST_COLUMNS, RunInList, read_runs
 from effactor_interpreters.durable.pages.queries import PAGE_SIZE, select
 from effactor_interpreters.durable.records.damage import readable
 from effactor_interpreters.durable.records.events import State
 from effactor_interpreters.durable.sql import id_search
 from effactor_interpreters.durable.sql.routing import WITH_QUEUES
+from effactor_interpreters.durable.sql.statuses import AS_CHILDREN_BEGAN
 from effactor_interpreters.storage.transactions import execute
 
 if TYPE_CHECKING:
@@ -21,12 +22,14 @@ STATES: Final = ("stuck", "failed", "running", "succeeded", "cancelled")
 """The states, in the order in which the list shows them."""
 
 _COUNT: Final = "SELECT program, state, count(*) FROM effactor_runs GROUP BY program, state"
-# MATERIALIZED keeps the order from choosing the primary key, which has the children of all parents.
+# A page begins after the child $3, or with the first child if $3 is empty.
 _READ_CHILDREN: Final = f"""
-    WITH own AS MATERIALIZED (SELECT child FROM effactor_children WHERE parent = $1)
-    SELECT child FROM own
-    WHERE child > $3 AND $2 IN ('', (SELECT state FROM effactor_runs WHERE id = child))
-    ORDER BY child LIMIT {PAGE_SIZE + 1}
+    SELECT child FROM effactor_children JOIN effactor_runs ON id = child
+    WHERE parent = $1 AND $2 IN ('', state) AND ($3 = '' OR ({AS_CHILDREN_BEGAN}) > (
+        SELECT {AS_CHILDREN_BEGAN} FROM effactor_children JOIN effactor_runs ON id = child
+        WHERE child = $3
+    ))
+    ORDER BY {AS_CHILDREN_BEGAN} LIMIT {PAGE_SIZE + 1}
 """  # noqa: S608 - of constants
 
 
@@ -90,11 +93,11 @@ async def read_listed(database: Database, ids: list[str]) -> list[RunInList]:
     sql = f"""
         SELECT {LIST_COLUMNS} FROM effactor_runs WHERE id {{IN $1}} ORDER BY started DESC, id DESC
     """  # noqa: S608 - of constants
-    return [readable(RunInList(*row)) for row in await select(database, sql, ids)]
+    return await database.read(partial(read_runs, sql, ids))
 
 
 async def read_children(database: Database, parent: str, state: str, after: str) -> list[RunInList]:
-    """Read a page of a run's children by their ids, and the first child of the next page.
+    """Read a page of a run's children as they began, and the first child of the next page.
 
     An empty *state* matches all children.
     """
@@ -115,8 +118,8 @@ async def _read_of_state(
         WHERE state = $1 AND {of_program} AND (started, id) < ($3, $4)
         ORDER BY started DESC, id DESC LIMIT {PAGE_SIZE + 1}
     """  # noqa: S608 - the values are parameters
-    rows = await select(database, sql, state, selection.program, after.started, after.id)
-    return [readable(RunInList(*row)) for row in rows]
+    values = (state, selection.program, after.started, after.id)
+    return await database.read(partial(read_runs, sql, *values))
 
 
 def _read_by_id(selection: RunSelection) -> Transaction[list[RunInList]]:
@@ -127,8 +130,7 @@ def _read_by_id(selection: RunSelection) -> Transaction[list[RunInList]]:
     previous = "" if selection.after is None else selection.after.id
     wanted = sorted(run for run in ids if run.startswith(selection.prefix) and run > previous)
     sql = f"SELECT {LIST_COLUMNS} FROM effactor_runs WHERE id {{IN $1}} ORDER BY id"  # noqa: S608 - of constants
-    rows = yield from execute(sql, wanted[: PAGE_SIZE + 1])
-    return [readable(RunInList(*row)) for row in rows]
+    return (yield from read_runs(sql, wanted[: PAGE_SIZE + 1]))
 
 
 def _first_with_prefix(

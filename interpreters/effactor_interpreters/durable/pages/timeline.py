@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple, final
 
 from effactor._internal.quoting import quoted
 from effactor.actors._addresses import inbox_address
+from effactor_interpreters.durable.pages.failed_steps import branch_of
 from effactor_interpreters.durable.pages.value_trees import ValueTree, stored_tree, text_tree
 from effactor_interpreters.durable.records.damage import reaction_in, record_in
 from effactor_interpreters.durable.records.events import (
@@ -23,6 +24,7 @@ from effactor_interpreters.durable.records.events import (
     CRON,
     CRON_CHANGED,
     EXIT_SIGNAL,
+    LISTED_WAITS,
     PERMIT_SIGNAL,
     PERMIT_STEP,
     RESUMED,
@@ -31,7 +33,6 @@ from effactor_interpreters.durable.records.events import (
     Reaction,
     TimeoutRank,
     duration_in_description,
-    error_tag,
     is_success,
     name_in_description,
 )
@@ -70,7 +71,8 @@ class TimelineRow:
     """A step or wait on the timeline.
 
     Attributes:
-        kind: For example "call", "timer" or "signal". A "more" row stands for collapsed rows.
+        kind: For example "call", "timer" or "signal". A "more" row stands for rows that are
+            collapsed or left out.
         name: The name of the function, message, signal, limit or child.
         began: The start, in seconds since 1970. It equals *ended* if the start is unknown.
         number: The number of the event that ended it; None if it is open or was cancelled.
@@ -79,7 +81,7 @@ class TimelineRow:
         run: The id of the run that it has started, waited for or sent a message.
         value: Its result or error, or the value of its signal.
         note: A remark that is shown instead of a value.
-        error_tag: The stored type tag of its error, if it has one.
+        is_cleanup: Whether it has begun after the run's cancellation had interrupted its branch.
         is_long: Whether its value was too long to load by default.
         due: When an open timer is due.
         x: Where its bar begins, in percent of the axis.
@@ -97,7 +99,7 @@ class TimelineRow:
     value: ValueTree | None = None
     note: str = ""
     has_failed: bool = False
-    error_tag: str = ""
+    is_cleanup: bool = False
     is_open: bool = False
     is_long: bool = False
     is_different: bool = False
@@ -110,6 +112,11 @@ class TimelineRow:
     def is_received(self) -> bool:
         """Whether the row is for a signal or an inbox's message, which comes from outside."""
         return self.kind in {"signal", _MESSAGE}
+
+    @property
+    def is_step(self) -> bool:
+        """Whether a worker performs it. All else is a wait, which needs no worker."""
+        return self.kind not in {"timer", "signal", _MESSAGE, "child", "permit"}
 
     @property
     def has_duration(self) -> bool:
@@ -128,6 +135,7 @@ class ShadedGap(NamedTuple):
 class _Beginning(NamedTuple):
     entry: JournalEntry
     at: float
+    is_cleanup: bool = False
 
 
 @final
@@ -160,6 +168,8 @@ class TimelineBuilder:
         self._sent: dict[int, str] = {}
         self._lengths = lengths
         self._continued_at = 0.0  # when the run last continued after it was stuck
+        # The branches that the run's cancellation has interrupted, and the branches around them.
+        self._interrupted: set[str] = set()
 
     def record_starts(self, at: float, reaction: Reaction) -> None:
         """Record the start time of each step and wait that *reaction* started.
@@ -169,7 +179,24 @@ class TimelineBuilder:
         """
         self._continued_at = max(self._continued_at, reaction.continued_at)
         for position, entry in reaction.begun.items():
-            self._beginnings[position] = _Beginning(entry, max(at, self._continued_at))
+            began = max(at, self._continued_at)
+            self._beginnings[position] = _Beginning(entry, began, self._is_cleanup(position))
+
+    def _is_cleanup(self, position: str) -> bool:
+        if not self._interrupted:
+            return False
+        group = self._beginnings.get(position.rsplit(".", 2)[0])
+        return branch_of(position) in self._interrupted or (group is not None and group.is_cleanup)
+
+    def _note_interruptions(self, event: JournalEvent, reaction: Reaction) -> None:
+        """Record the branches that a cancellation has reached. An uninterruptible one goes on."""
+        positions = list(reaction.cancelled) if event.kind == "cancel" else []
+        if reaction.interrupts:  # the run was stuck at this event
+            positions.append(event.key if event.kind == "step" else "")
+        for position in positions:
+            parts = position.split(".")
+            paths = (".".join([*parts[:length], ""]) for length in range(0, len(parts), 2))
+            self._interrupted.update(paths)
 
     def rows(
         self, events: Iterable[JournalEvent], waits: Sequence[RunWait], now: float
@@ -178,11 +205,14 @@ class TimelineBuilder:
         last_at = now
         for event in events:
             reaction = reaction_in(event.reaction)
+            self._note_interruptions(event, reaction)
             self.record_starts(event.at, reaction)
             self._add_event(event, reaction)
             last_at = event.at
         for wait in waits:
             self._add_wait(wait, last_at, now)
+        if len(waits) >= LISTED_WAITS:
+            self._add_omission(f"any steps and waits beyond these {len(waits)}", now)
         for row in self._rows:
             row.is_different = row.position != "" and row.position == self._different_position
         return self._rows
@@ -206,7 +236,12 @@ class TimelineBuilder:
         if beginning is None:
             self.lacks_beginnings = True
             beginning = _Beginning(JournalEntry(position, "step", name_in_description(text)), ended)
-        return _row_of_entry(beginning.entry, beginning.at, ended)
+        row = _row_of_entry(beginning.entry, beginning.at, ended)
+        row.is_cleanup = beginning.is_cleanup
+        return row
+
+    def _add_omission(self, what: str, at: float) -> None:
+        self._rows.append(TimelineRow("more", f"Not shown: {what}", at, at))
 
     def _add_event(self, event: JournalEvent, reaction: Reaction) -> None:
         row = self._row_of_event(event)
@@ -220,16 +255,23 @@ class TimelineBuilder:
             if event.kind in {"timer", "timeout"}:
                 row.note = _what_never_came(losers) or row.note
         for loser in losers:
-            # Show a cancelled step, because it may have had an effect. Omit cancelled timers and
-            # waits for signals and messages.
-            if not loser.is_received and loser.kind != "timer":
+            if event.kind == "cancel":
+                loser.note = "interrupted by the cancellation"
+                self._rows.append(loser)
+            # Show a cancelled step, because it may have had an effect. Omit the timers and the
+            # waits for signals and messages that have only lost a race.
+            elif not loser.is_received and loser.kind != "timer":
                 loser.note = "cancelled before its end"
                 self._rows.append(loser)
+        if omitted := len(reaction.cancelled) - len(losers):
+            self._add_omission(f"{omitted:,} more that were cancelled", event.at)
         self._note_deliveries(event, reaction)
         reacted_at = max(event.at, self._continued_at)
         for attempt in reaction.attempts[:_LISTED_RETRIES]:
             note = f"attempt {attempt}"
             self._rows.append(TimelineRow("retry", "", reacted_at, reacted_at, note=note))
+        if omitted := len(reaction.attempts[_LISTED_RETRIES:]):
+            self._add_omission(f"{omitted:,} more attempts", reacted_at)
         for mark in self._marks.get(event.number + 1, ()):
             is_resumed = event.is_resumed_step and mark.position == event.key
             note = "because it was resumed" if is_resumed else mark.explanation
@@ -321,6 +363,7 @@ class TimelineBuilder:
                 row.position = position
                 wait = self._row_at(position, "signal", event.at)
                 row.began = min(row.began, wait.began)
+                row.is_cleanup = wait.is_cleanup
                 if wait.kind == _MESSAGE:
                     row.name = wait.name  # only the wait knows the type of the inbox
                 if number in self._sent:
@@ -389,7 +432,6 @@ def _row_of_entry(entry: JournalEntry, began: float, ended: float) -> TimelineRo
 def _set_value(row: TimelineRow, body: str) -> None:
     if body:
         row.value = stored_tree(body)
-        row.error_tag = error_tag(body)
     else:
         row.is_long = True
 

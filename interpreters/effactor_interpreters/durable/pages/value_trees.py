@@ -10,12 +10,13 @@ Invariants:
 from __future__ import annotations
 
 import json
+import re
 from contextlib import suppress
 from dataclasses import dataclass, field
 from itertools import islice
 from typing import Final
 
-from effactor._internal.quoting import printable, redacted, without_credentials
+from effactor._internal.quoting import JOINERS, printable, redacted, without_credentials
 from effactor_interpreters.storage.values import shown
 from effactor_interpreters.storage.values.display import parts_of_data, text_of_data
 
@@ -28,6 +29,8 @@ _MAX_DEPTH: Final = 4
 # expensive, because their text is formatted again at each level of the tree.
 _LONGEST_OPENED_PART: Final = 100_000
 _EXIT_TAGS: Final = ("$ok", "$failed", "$died")
+_ESCAPED_JOINERS: Final = {repr(char)[1:-1]: char for char in JOINERS}
+_ESCAPE: Final = re.compile(r"\\(?:u[0-9a-f]{4}|U[0-9a-f]{8}|\\)")
 
 
 @dataclass(frozen=True)
@@ -55,6 +58,13 @@ class ValueTree:
     def first_line(self) -> str:
         """The first line of the text, which omits an exception's notes and traceback."""
         return self.text.partition("\n")[0]
+
+
+def with_joiners(text: str) -> str:
+    """Undo the escapes with which a repr breaks up joined emoji and Persian words."""
+    if "\\" not in text:
+        return text
+    return _ESCAPE.sub(lambda escape: _ESCAPED_JOINERS.get(escape[0], escape[0]), text)
 
 
 def text_tree(text: str) -> ValueTree:
@@ -96,7 +106,10 @@ def _tree(data: object, depth: int, room: int) -> ValueTree:
         return _leaf(text)
     parts = parts_of_data(data)
     listed = dict(islice(parts.items(), min(_MAX_PARTS, room)))
-    trees = {label: _tree(part, depth - 1, room // len(listed)) for label, part in listed.items()}
+    trees = {
+        with_joiners(label): _tree(part, depth - 1, room // len(listed))
+        for label, part in listed.items()
+    }
     if not trees:
         return _leaf(text)
     omitted = len(parts) - len(trees)
@@ -112,9 +125,9 @@ def _shortened(text: str) -> str:
     if len(text) <= _LONGEST_TEXT:
         return _safe(text)
     # Hide passwords before we cut, because the pattern would not match half of a URL.
-    return f"{printable(without_credentials(text)[:_LONGEST_TEXT])}…"
+    return f"{_safe(without_credentials(text)[:_LONGEST_TEXT])}…"
 
 
 def _safe(text: str) -> str:
     """Remove control characters and passwords in URLs."""
-    return printable(without_credentials(text))
+    return printable(with_joiners(without_credentials(text)), keep=JOINERS)

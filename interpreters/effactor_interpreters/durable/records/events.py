@@ -67,10 +67,6 @@ REPEATABLE: Final = "repeatable"
 LISTED_UNREAD: Final = 20  # how many names of unread signals a status lists at most
 LISTED_WAITS: Final = 20  # how many steps, signal waits and timers a status lists at most
 
-# Matches the type tag of the error in an encoded outcome. All classes with a registered codec share
-# one tag, so for them we include the name that follows it.
-_ERROR_TAG: Final = re.compile(r'\{"\$(?:failed|died)":\{"(?P<tag>\$(?:registered":\[")?[^"]*)')
-
 
 class JournalEvent(NamedTuple):
     """Something that has happened to a run.
@@ -320,12 +316,6 @@ class Reaction:
             return cls({entry.position: entry for entry in entries}, **parts)
         except (AttributeError, TypeError, RecursionError) as error:
             raise ValueError(f"it is not a reaction: {error}") from None
-
-
-def error_tag(exit_body: str) -> str:
-    """Identify the error's class in an encoded outcome. Return "" for a success or plain JSON."""
-    match = _ERROR_TAG.match(exit_body)
-    return "" if match is None else match["tag"]
 
 
 def is_success(exit_body: str) -> bool:

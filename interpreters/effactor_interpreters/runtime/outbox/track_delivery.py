@@ -23,7 +23,7 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Final, Protocol, final, override
 
-from effactor._internal.quoting import error_text
+from effactor._internal.quoting import JOINERS, error_text
 from effactor.actors._errors import ActorStopped, MailboxFull
 from effactor.programs._errors import RunSuspended
 from effactor.topics._errors import Undecodable, Unencodable
@@ -53,6 +53,7 @@ MAX_CRASHES: Final = 20
 
 _PAGE_SIZE: Final = 100
 _RECORD_AFTER: Final = 1.0  # seconds of sending after which we save our progress
+_LONGEST_STORED_ERROR: Final = 100_000  # in characters
 _TURN: Final = 1.0  # seconds after which a track makes way for the receivers of other tracks
 _FIRST_PAUSE: Final = 1.0  # seconds before the first retry; the delay doubles each time
 _LONGEST_PAUSE: Final = 60.0
@@ -240,7 +241,8 @@ class TrackDelivery:
                 return TrackProgress(delivered, failed)
             except RefusedEntry as error:
                 failed = self._set_aside(entry, entry.attempts + 1, str(error))
-                return TrackProgress(delivered, failed)
+                whole = error.reason_with(_stored_text(error.error))
+                return TrackProgress(delivered, failed._replace(error=whole))
             except Exception as error:
                 return TrackProgress(delivered, self._failed(entry, error))
             finally:
@@ -262,14 +264,16 @@ class TrackDelivery:
 
     def _failed(self, entry: OutboxEntry, error: Exception) -> FailedAttempt:
         reason = error_text(error)
+        whole = _stored_text(error)
         if is_used_id_error(error):
-            return self._set_aside(entry, entry.attempts + 1, reason)
+            return self._set_aside(entry, entry.attempts + 1, reason)._replace(error=whole)
         attempts = entry.attempts + 1 if self._is_due_to_entry(error) else entry.attempts
         if attempts >= MAX_ATTEMPTS and self.need.timer != "periodic":
-            reason = f"{attempts} attempts have failed, the last with {reason}"
-            return self._set_aside(entry, attempts, reason)
+            history = f"{attempts} attempts have failed, the last with "
+            failed = self._set_aside(entry, attempts, history + reason)
+            return failed._replace(error=history + whole)
         self._system.log.warning("%s, and will retry: %s", self._describe_failure(entry), reason)
-        return FailedAttempt(entry, attempts, reason, is_last=False)
+        return FailedAttempt(entry, attempts, whole, is_last=False)
 
     def _describe_failure(self, entry: OutboxEntry) -> str:
         return f"{self.track.sender} has not delivered {entry.id} to {self.track.receiver}"
@@ -386,3 +390,8 @@ class TimerDelivery(TrackDelivery):
         """
         handled_at = self._relay.now() if self.handled_at is None else self.handled_at
         return 1 + int(max(0.0, (handled_at - due) // interval))
+
+
+def _stored_text(error: Exception) -> str:
+    """Return the text of *error* for its entry. The log and the dead letter get a shorter one."""
+    return error_text(error, _LONGEST_STORED_ERROR, keep=JOINERS)

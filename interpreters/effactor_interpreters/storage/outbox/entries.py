@@ -21,6 +21,7 @@ Invariants:
 
 from __future__ import annotations
 
+from hashlib import blake2b
 from itertools import chain
 from typing import TYPE_CHECKING, Final, Literal, NamedTuple, TypeAlias
 
@@ -192,6 +193,13 @@ _OLDEST_DUE: Final = """
     ORDER BY at LIMIT 1
 """
 _SHOWN_ID: Final = f"CASE WHEN id {{IS_TEXT}} THEN id ELSE '{_DAMAGED}' END"
+# The primary key as one text, without its damaged parts.
+_ROW: Final = f"""(
+    CASE WHEN sender {{IS_TEXT}} THEN sender ELSE '' END
+    || ' -> ' || CASE WHEN receiver {{IS_TEXT}} THEN receiver ELSE '' END
+    || ' ' || CASE WHEN version {_IS_INTEGER} THEN CAST(version AS text) ELSE '' END
+    || ' ' || CASE WHEN n {_IS_INTEGER} THEN CAST(n AS text) ELSE '' END
+)"""
 # "!" follows the space that ends the prefix. Unlike LIKE, a range lets the index skip the messages.
 IN_RANGE_OF_TIMERS: Final = f"receiver >= '{TIMER_PREFIX}' AND receiver < '{TIMER_PREFIX[:-1]}!'"
 # In these statements, `Selection.execute` puts its condition in place of `SELECTED`.
@@ -218,7 +226,7 @@ _CHECKED_ENTRIES: Final = f"""(
 ) AS checked"""  # noqa: S608 - of constants
 _LIST_ENTRIES: Final = f"""
     SELECT id, CASE WHEN {_IS_SCHEDULED} THEN 'scheduled' ELSE state END AS shown_state,
-        at, sender, receiver, attempts, error, body, damage
+        at, sender, receiver, attempts, error, body, {_ROW}, damage
     FROM {_CHECKED_ENTRIES}
     ORDER BY damage = '', state, error = '', at, sender, version, n LIMIT $3
 """  # noqa: S608 - of constants
@@ -334,7 +342,8 @@ class ListedEntry(NamedTuple):
 
     The fields are table columns, and are documented in the SQL migration scripts. A timer that
     is not due yet has the state `scheduled`. An entry that a damaged row keeps from being delivered
-    has the state `damaged`, and its *error* says what is wrong.
+    has the state `damaged`, and its *error* says what is wrong. Several entries may have one *id*,
+    and *row* tells them apart.
     """
 
     id: str
@@ -345,6 +354,16 @@ class ListedEntry(NamedTuple):
     attempts: int
     error: str
     body: str
+    row: str
+
+    @property
+    def row_digest(self) -> str:
+        """A short name of the *row*, for links and forms."""
+        return blake2b(self.row.encode(), digest_size=8).hexdigest()
+
+    def as_data(self) -> dict[str, object]:
+        """Return the fields that a command prints as JSON."""
+        return {name: value for name, value in self._asdict().items() if name != "row"}
 
 
 def add(
@@ -516,7 +535,7 @@ def clear(sender: str) -> Transaction[bool]:
 class Selection(NamedTuple):
     """The entries that an operator wants to see or change.
 
-    *condition* is SQL about a row of the outbox. It may have `?` for the one item of *values*.
+    *condition* is SQL about a row of the outbox. It has a `?` for each item of *values*.
     """
 
     condition: str
@@ -524,7 +543,9 @@ class Selection(NamedTuple):
 
     def execute(self, sql: str, *values: object) -> Transaction[Sequence[Row]]:
         """Run *sql*, whose own parameters are *values*, on the selected entries."""
-        condition = self.condition.replace("?", f"${len(values) + 1}")
+        condition = self.condition
+        for number, _value in enumerate(self.values, len(values) + 1):
+            condition = condition.replace("?", f"${number}", 1)
         return execute(sql.replace("SELECTED", condition), *values, *self.values)
 
 
@@ -532,11 +553,14 @@ ALL_ENTRIES: Final = Selection("true")
 SET_ASIDE: Final = Selection("state = 'set_aside'")
 
 
-def _with_ids(ids: Sequence[str]) -> Selection:
+def with_ids(ids: Sequence[str], rows: Sequence[str] = ()) -> Selection:
+    """Select the entries with these *ids*. If *rows* is not empty, select only those of them."""
     # An operator may copy an id from the code, or from the list.
     keys = [form for each in ids for form in (as_key(each), as_text(each))]
     # The index serves only the bare column.
     column = _SHOWN_ID if _DAMAGED in ids else "id"
+    if rows:
+        return Selection(f"{column} {{IN ?}} AND {_ROW} {{IN ?}}", (keys, list(rows)))
     return Selection(f"{column} {{IN ?}}", (keys,))
 
 
@@ -582,6 +606,7 @@ def _readable(entry: ListedEntry, damage: str) -> ListedEntry:
         attempts=entry.attempts if type(entry.attempts) is int else 0,
         error=text_or_placeholder(entry.error),
         body=without_secrets(text_or_placeholder(entry.body)),
+        row=text_or_placeholder(entry.row),
     )
 
 
@@ -590,27 +615,28 @@ def text_or_placeholder(text: object) -> str:
     return text if isinstance(text, str) else _DAMAGED
 
 
-def retry(ids: Sequence[str], now: float) -> Transaction[int]:
+def retry(ids: Sequence[str], now: float, rows: Sequence[str] = ()) -> Transaction[int]:
     """Requeue entries that were set aside, and return how many. Empty *ids* means all.
 
-    This also repairs the damage that needs no lost value, such as that of an entry's track.
+    This also repairs the damage that needs no lost value, such as that of an entry's track. For
+    *rows*, see `with_ids`.
     """
-    selection = _with_ids(ids) if ids else ALL_ENTRIES
+    selection = with_ids(ids, rows) if ids else ALL_ENTRIES
     intact_needs = yield from _intact_needs(selection)
-    rows = yield from selection.execute(_ENTRIES_TO_RETRY, now, intact_needs)
-    for sender, receiver, version, n, at, needs, damage in rows:
+    found = yield from selection.execute(_ENTRIES_TO_RETRY, now, intact_needs)
+    for sender, receiver, version, n, at, needs, damage in found:
         if damage.startswith("channel."):
             yield from execute(DELETE_TRACK, sender, receiver)
         is_timer = str(receiver).startswith(TIMER_PREFIX)
         no_lease = TrackLease("", max(at, now) if is_timer else now)
         yield from execute(_ENTER_TRACK, sender, receiver, needs, *no_lease, 1)
         yield from execute(_UPDATE_ENTRY, sender, receiver, version, n, "waiting", 0, "")
-    return len(rows)
+    return len(found)
 
 
-def discard(ids: Sequence[str]) -> Transaction[int]:
-    """Delete the entries with these ids, as `list_entries` shows them, and return how many."""
-    selection = _with_ids(ids)
+def discard(ids: Sequence[str], rows: Sequence[str] = ()) -> Transaction[int]:
+    """Delete the entries that `with_ids` selects, and return how many."""
+    selection = with_ids(ids, rows)
     tracks = yield from selection.execute(_SELECTED_TRACKS)
     yield from execute_many(LOCK_TRACK, [tuple(track) for track in tracks])
     deleted = yield from selection.execute(_DELETE_SELECTED)
