@@ -28,6 +28,7 @@ MODULES: Final = {
     "search-processes": "search_processes",
     "heartbeats": "bugs.heartbeats.figures",
     "clusters": "bugs.clusters.figures",
+    "raft": "bugs.raft.figures",
     "long-runs": "long_runs",
     "starting": "starting",
     "neighbors": "neighbors",

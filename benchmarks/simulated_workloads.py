@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import random
 import time
 from collections.abc import Callable
@@ -10,6 +11,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from benchmarks.bugs.clusters.nodes import Endpoint, Words, start
+from benchmarks.searches import Test
 from effactor import Actor, ActorRef, Do, Message, free_ask, handler, program
 from effactor.errors import AskFailed
 from effactor.faults import Faults
@@ -43,6 +45,40 @@ def asking(programs: int, asks: int) -> Callable[[Simulation], None]:
         sim.run_all([counting(shops[n % len(shops)], asks) for n in range(programs)])
 
     return scenario
+
+
+def sharing_a_lock(tasks: int, rounds: int) -> Test:
+    """Return a test in plain asyncio, whose tasks share a lock and a queue."""
+
+    async def test() -> None:
+        lock = asyncio.Lock()
+        queue: asyncio.Queue[int] = asyncio.Queue()
+
+        async def work() -> None:
+            for number in range(rounds):
+                async with lock:
+                    await asyncio.sleep(0)
+                await queue.put(number)
+                await asyncio.sleep(0)
+                await queue.get()
+
+        await asyncio.gather(*[work() for _ in range(tasks)])
+
+    return test
+
+
+def sleeping(tasks: int, rounds: int) -> Test:
+    """Return a test in plain asyncio, whose tasks sleep under a timeout."""
+
+    async def work(seconds: float) -> None:
+        for _ in range(rounds):
+            async with asyncio.timeout(60):
+                await asyncio.sleep(seconds)
+
+    async def test() -> None:
+        await asyncio.gather(*[work(0.1 + number / 100) for number in range(tasks)])
+
+    return test
 
 
 PORTS: Final = (7001, 7002, 7003, 7004, 7005)

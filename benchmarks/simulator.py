@@ -1,18 +1,32 @@
 """The simulator, on one core: schedules in a second, and what a run and a choice cost.
 
-What it takes to find bugs is measured by `python -m benchmarks.bugs.actorbugs`.
+What it takes to find bugs is measured by the topic `raft`, and by the commands of `bugs`.
 """
 
 from __future__ import annotations
 
+import asyncio
 import gc
 import time
 from collections.abc import Callable
 from dataclasses import dataclass
+from functools import partial
 from statistics import median
 
-from benchmarks.measuring import MICRO, TIME_MARGIN, Effort, Row, at_least, at_most
-from benchmarks.simulated_workloads import RAFT_FAULTS, asking, raft
+from benchmarks.bugs.raft.simulators import search
+from benchmarks.measuring import (
+    MICRO,
+    TIME_MARGIN,
+    Case,
+    Effort,
+    Row,
+    at_least,
+    at_most,
+    compare,
+    overhead,
+)
+from benchmarks.searches import Search, Test, with_detangle, with_effactor, with_simloop
+from benchmarks.simulated_workloads import RAFT_FAULTS, asking, raft, sharing_a_lock, sleeping
 from effactor import Actor, ActorRef, Do, Message, free_ask, handler, program, pure
 from effactor.errors import AskFailed
 from effactor.faults import Faults
@@ -21,6 +35,9 @@ from effactor.interpreters import Simulation, Verdict, explore, simulate
 TOPIC = "simulator"
 
 STEPS = 20
+
+type Searcher = Callable[[str, int], Search]
+"""Searches one test, given the name of a simulator and the number of orders."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -85,6 +102,48 @@ async def rows(effort: Effort) -> list[Row]:
         _orders_a_second(effort, "20 programs with 20 asks each", asking(20, 20)),
         _orders_a_second(effort, "200 programs with 2 asks each", asking(200, 2)),
         _orders_a_second(effort, "Raft on UDP with faults", raft, RAFT_FAULTS),
+        *await _against_peers(
+            effort, "3 tasks x 2", _plain(sharing_a_lock(3, 2)), 100, simloop=5, detangle=5
+        ),
+        *await _against_peers(
+            effort, "20 tasks x 20", _plain(sharing_a_lock(20, 20)), 10, simloop=5, detangle=5
+        ),
+        *await _against_peers(
+            effort, "10 timers x 20", _plain(sleeping(10, 20)), 20, simloop=5, detangle=5
+        ),
+        *await _against_peers(effort, "Raft on TCP", _correct_raft, 20, simloop=5, detangle=5),
+    ]
+
+
+def _plain(test: Test) -> Searcher:
+    def search_with(simulator: str, orders: int) -> Search:
+        if simulator == "effactor":
+            return with_effactor(lambda _sim: test(), orders)
+        return with_simloop(test, orders) if simulator == "simloop" else with_detangle(test, orders)
+
+    return search_with
+
+
+def _correct_raft(simulator: str, orders: int) -> Search:
+    return search(simulator, None, orders, seed=0)
+
+
+async def _against_peers(
+    effort: Effort, what: str, searcher: Searcher, orders: int, **baselines: float
+) -> list[Row]:
+    """Compare the cost of an order with that in each peer that *baselines* names."""
+    orders = effort.times(orders)
+
+    async def run(simulator: str) -> None:
+        result = await asyncio.to_thread(searcher, simulator, orders)
+        if result.has_failed or result.orders != orders:
+            raise AssertionError(result)
+
+    cases = [Case(name, orders, partial(run, name)) for name in ("effactor", *baselines)]
+    measured = await compare(effort, *cases)
+    return [
+        overhead(TOPIC, f"an order of {what}, against {peer}", measured, "effactor", peer, baseline)
+        for peer, baseline in baselines.items()
     ]
 
 

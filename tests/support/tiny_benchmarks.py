@@ -13,7 +13,7 @@ COMMANDS: Final = [
     *_topics("service asks tells production memory blocking load programs combinators"),
     *_topics("calls others engine starting neighbors runs"),
     "benchmarks.neighbors --tiny --only spawn",
-    *_topics("simulator search-processes long-runs heartbeats clusters"),
+    *_topics("simulator search-processes long-runs heartbeats clusters raft"),
     "benchmarks.bugs.actorbugs --only lost_update --seeds 1",
     "benchmarks.bugs.heartbeats late_report --seeds 0 --limit 2",
     "benchmarks.bugs.clusters split_brain --seeds 0 --limit 2",

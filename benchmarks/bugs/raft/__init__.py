@@ -4,4 +4,5 @@
 * `safety`: the safety properties of Raft
 * `scenario`: the test, which restarts and isolates servers at random
 * `simulators`: runs that test in each simulator
+* `figures`: the rows of the table
 """

@@ -7,16 +7,15 @@ simulators get the same faults, with the same probabilities.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Coroutine, Mapping
+from collections.abc import Callable, Coroutine
 from functools import partial
 from typing import Final, Protocol
 
 from benchmarks.bugs.raft.safety import Safety
-from benchmarks.bugs.raft.server import Address, Bug, Disk, Server, Uniform
+from benchmarks.bugs.raft.server import NAMES, Bug, Disk, Server, Uniform
 
 type Main = Callable[[], Coroutine[None, None, None]]
 
-NAMES: Final = ("a", "b", "c")
 LATENCY: Final = (0.005, 0.05)
 LEADERS: Final = 5
 CHANCE_OF_RESTART: Final = 0.4
@@ -25,7 +24,6 @@ CHANCE_OF_RESTART: Final = 0.4
 class Cluster(Protocol):
     """The machines and the network of one simulator."""
 
-    addresses: Mapping[str, Address]
     uniform: Uniform
 
     async def start(self, name: str, main: Main) -> None: ...
@@ -42,7 +40,7 @@ async def start_servers(cluster: Cluster, bug: Bug | None) -> Safety:
     safety = Safety()
 
     async def main(name: str, disk: Disk) -> None:
-        await Server(name, cluster.addresses, disk, safety, cluster.uniform, bug).main()
+        await Server(name, disk, safety, cluster.uniform, bug).main()
 
     for name in NAMES:
         await cluster.start(name, partial(main, name, Disk()))

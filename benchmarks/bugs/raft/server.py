@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import json
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from contextlib import closing, suppress
 from dataclasses import dataclass, field
 from enum import StrEnum, auto
@@ -17,9 +17,10 @@ from typing import Final, NamedTuple
 from benchmarks.bugs.raft.safety import Entry, Safety
 
 type Uniform = Callable[[float, float], float]
-type Address = tuple[str, int]
 type Connection = tuple[asyncio.StreamReader, asyncio.StreamWriter]
 
+NAMES: Final = ("a", "b", "c")
+PORT: Final = 7000
 HEARTBEAT: Final = 0.1
 REQUEST_TIMEOUT: Final = 0.2
 ELECTION_TIMEOUT: Final = (0.3, 0.6)
@@ -70,6 +71,10 @@ class Reply(NamedTuple):
     agrees: bool
 
 
+def _is_majority(servers: int) -> bool:
+    return 2 * servers > len(NAMES)
+
+
 def _line(message: Request | Reply) -> bytes:
     return json.dumps(message).encode() + b"\n"
 
@@ -78,14 +83,14 @@ def _line(message: Request | Reply) -> bytes:
 class Link:
     """Sends one request at a time to a peer, and connects anew after a failure."""
 
-    address: Address
+    host: str
     connection: Connection | None = None
 
     async def call(self, request: Request) -> Reply | None:
         try:
             async with asyncio.timeout(REQUEST_TIMEOUT):
                 if self.connection is None:
-                    self.connection = await asyncio.open_connection(*self.address)
+                    self.connection = await asyncio.open_connection(self.host, PORT)
                 reader, writer = self.connection
                 writer.write(_line(request))
                 return Reply(*json.loads(await reader.readuntil(b"\n")))
@@ -113,16 +118,9 @@ class Server:
     """One incarnation of a server. Cancelling `main` ends all its tasks, and closes its sockets."""
 
     def __init__(
-        self,
-        name: str,
-        addresses: Mapping[str, Address],
-        disk: Disk,
-        safety: Safety,
-        uniform: Uniform,
-        bug: Bug | None,
+        self, name: str, disk: Disk, safety: Safety, uniform: Uniform, bug: Bug | None
     ) -> None:
         self.name = name
-        self.addresses = addresses
         self.disk = disk
         self.safety = safety
         self.uniform = uniform
@@ -133,7 +131,7 @@ class Server:
         self.role = "follower"
         self.commit = 0
         self.election_at = 0.0
-        self.peers = {other: Peer() for other in addresses if other != name}
+        self.peers = {other: Peer() for other in NAMES if other != name}
 
     async def main(self) -> None:
         async with asyncio.TaskGroup() as tasks:
@@ -144,7 +142,7 @@ class Server:
                 else:
                     writer.close()
 
-            listener = await asyncio.start_server(on_connection, *self.addresses[self.name])
+            listener = await asyncio.start_server(on_connection, port=PORT)
             with closing(listener):
                 for other in self.peers:
                     tasks.create_task(self.talk_to(other))
@@ -211,7 +209,7 @@ class Server:
 
     async def talk_to(self, other: str) -> None:
         peer = self.peers[other]
-        with closing(Link(self.addresses[other])) as link:
+        with closing(Link(other)) as link:
             while True:
                 peer.has_news.clear()
                 request = self.request_for(peer)
@@ -238,7 +236,7 @@ class Server:
         if request.verb == "vote":
             peer.vote = reply.agrees
             votes = sum(each.vote is True for each in self.peers.values())
-            if self.role == "candidate" and self.is_majority(1 + votes):
+            if self.role == "candidate" and _is_majority(1 + votes):
                 self.lead()
         elif reply.agrees:
             peer.match_index = request.index + len(request.entries)
@@ -251,11 +249,8 @@ class Server:
     def commit_if_replicated(self, index: int) -> None:
         copies = 1 + sum(peer.match_index >= index for peer in self.peers.values())
         is_own = self.log[index].term == self.term
-        if self.is_majority(copies) and (is_own or self.bug is Bug.FIGURE_8):
+        if _is_majority(copies) and (is_own or self.bug is Bug.FIGURE_8):
             self.commit_up_to(index)
-
-    def is_majority(self, servers: int) -> bool:
-        return 2 * servers > len(self.addresses)
 
     def commit_up_to(self, index: int) -> None:
         if index > self.commit:

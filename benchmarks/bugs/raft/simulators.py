@@ -1,21 +1,24 @@
-"""The test of `scenario` in each simulator, as a function that its search takes."""
+"""Run the test of `scenario` in each simulator."""
 
 from __future__ import annotations
 
 import asyncio
 import random
-from collections.abc import Callable, Coroutine, Mapping
+from collections.abc import Callable, Coroutine
 from functools import partial
 from importlib import import_module
-from typing import Protocol
+from typing import Final, Protocol
 
 from benchmarks.bugs.clusters.nodes import Node
-from benchmarks.bugs.raft.scenario import LATENCY, NAMES, Main, stays_safe
-from benchmarks.bugs.raft.server import Address, Bug, Uniform
+from benchmarks.bugs.raft.scenario import LATENCY, Main, stays_safe
+from benchmarks.bugs.raft.server import NAMES, Bug, Uniform
+from benchmarks.searches import Search, with_detangle, with_effactor, with_simloop
 from effactor import ActorRef
 from effactor.interpreters import Simulation
 
 type Spawn = Callable[[str, Coroutine[None, None, None]], asyncio.Task[None]]
+
+SIMULATORS: Final = ("effactor", "simloop", "detangle")
 
 
 def _others(name: str) -> list[str]:
@@ -27,9 +30,6 @@ class Actors:
 
     def __init__(self, sim: Simulation) -> None:
         self.sim = sim
-        self.addresses: Mapping[str, Address] = {
-            name: ("127.0.0.1", 7000 + number) for number, name in enumerate(NAMES)
-        }
         self.uniform: Uniform = random.uniform
         self.nodes: dict[str, ActorRef[None]] = {}
 
@@ -62,7 +62,6 @@ class Hosts:
     def __init__(self, network: Network, spawn: Spawn, uniform: Uniform) -> None:
         self.network = network
         self.spawn = spawn
-        self.addresses: Mapping[str, Address] = {name: (name, 7000) for name in NAMES}
         self.uniform = uniform
         self.mains: dict[str, Main] = {}
         self.tasks: dict[str, asyncio.Task[None]] = {}
@@ -92,7 +91,6 @@ async def in_simloop(bug: Bug | None) -> None:
     loop = asyncio.get_running_loop()
     assert isinstance(loop, simloop.SimLoop)
     network = loop.net
-    network.set_defaults(latency=LATENCY)
     hosts = {name: network.host(name) for name in NAMES}
     uniform = simloop.sim.random.uniform
     await stays_safe(Hosts(network, lambda name, main: hosts[name].create_task(main), uniform), bug)
@@ -103,3 +101,12 @@ async def in_detangle(bug: Bug | None) -> None:
     network = detangle.network()
     cluster = Hosts(network, lambda name, main: detangle.spawn(main, host=name), random.uniform)
     await stays_safe(cluster, bug)
+
+
+def search(simulator: str, bug: Bug | None, orders: int, seed: int) -> Search:
+    """Look for a violation in one of `SIMULATORS`. Without a *bug*, there must be none."""
+    if simulator == "effactor":
+        return with_effactor(partial(in_effactor, bug), orders, seed, LATENCY)
+    if simulator == "simloop":
+        return with_simloop(partial(in_simloop, bug), orders, seed, LATENCY)
+    return with_detangle(partial(in_detangle, bug), orders, seed, LATENCY)
