@@ -1,4 +1,7 @@
-"""Write to pytest's terminal while a test runs, although its output is captured."""
+"""Write to pytest's terminal while a test runs, although its output is captured.
+
+To repeat pytest's line of progress, we read a private attribute of its writer.
+"""
 
 from __future__ import annotations
 
