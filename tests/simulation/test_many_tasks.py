@@ -82,7 +82,8 @@ def cost_of_sleeps_in_a_retry(sim: Simulation, _tickers: int) -> float:
         attempts = free_sleep(0.1).repeat(recurs(sleeps)).timeout(30).retry(recurs(1))
         return lines_run(partial(sim.run, attempts))
 
-    return -lines_of(5) + lines_of(25)
+    lines_of(1)  # the first step looks at each new timer
+    return lines_of(25) - lines_of(5)
 
 
 def cost_of_settling_a_ticker(sim: Simulation, tickers: int) -> float:

@@ -76,6 +76,7 @@ class ProductionOrder:
     happened.
 
     Attributes:
+        next_check: Before the step with this number, `prevent_starvation` has nothing to do.
         passed_deadline: The last `sim.advance` deadline that was reached while code was still busy,
             in nanoseconds. None if that has not happened.
     """
@@ -83,6 +84,7 @@ class ProductionOrder:
     def __init__(
         self, clock: VirtualClock, counters: Counters, timers: SimulatedTimers, wake_ups: WakeUps
     ) -> None:
+        self.next_check: int = _STARVATION_STEPS
         self.passed_deadline: int | None = None
         self._clock = clock
         self._counters = counters
@@ -126,6 +128,8 @@ class ProductionOrder:
             event = self.next_event(options)
             options.remove(event)
             options.insert(0, event)
+        else:
+            self.next_check = self._starving_since + _STARVATION_STEPS
 
     def on_chosen(self, event: SimulatedEvent, *, is_default: bool) -> None:
         """Record the event that is about to happen."""

@@ -170,7 +170,7 @@ def _select_in_memory(
 
     def is_ready(fd: int, event: int) -> bool:
         end = network.sockets.get(fd)
-        return end is not None and bool(end.ready() & event)
+        return end is not None and bool(end.ready(event))
 
     def is_any_ready() -> bool:
         return any(is_ready(fd, event) for event in files for _, fd in files[event])

@@ -88,6 +88,9 @@ PEEK: Final = int(socket.MSG_PEEK)
 WAITALL: Final = int(socket.MSG_WAITALL)
 _DONTWAIT: Final = int(getattr(socket, "MSG_DONTWAIT", 0))
 
+_RESOLVED: Final = ("127.0.0.1", ANY_HOST[AF_INET])
+"""The commonest hosts, for which we skip `getaddrinfo`."""
+
 _BUFFERS: Final = {(SOL_SOCKET, SO_SNDBUF): 2_626_560, (SOL_SOCKET, SO_RCVBUF): 131_072}
 """Linux's default buffer sizes in bytes. `send` blocks when both buffers are full."""
 
@@ -264,8 +267,8 @@ class SimulatedSocket(socket.socket):
 
     # ------------------------------------------------------------ readiness
 
-    def ready(self) -> int:
-        """Return the socket's readiness as a mask of `EVENT_READ` and `EVENT_WRITE`."""
+    def ready(self, events: int) -> int:
+        """Return for which of the *events*, `EVENT_READ` and `EVENT_WRITE`, the socket is ready."""
         raise NotImplementedError
 
     def poll(self) -> None:
@@ -319,9 +322,14 @@ class SimulatedSocket(socket.socket):
     def _watchers(self) -> list[Any]:
         """Return the registered reader and writer callbacks for which the socket is ready."""
         key = self._network.get_map().get(self._fd) if self._fd >= 0 else None
-        # asyncio stores `(reader, writer)` in `key.data`.
-        events = enumerate((EVENT_READ, EVENT_WRITE))
-        return [key.data[n] for n, event in events if key and key.events & event & self.ready()]
+        if key is None:
+            return []
+        events = self.ready(key.events)
+        reader, writer = key.data  # as asyncio stores them
+        found = [reader] if events & EVENT_READ else []
+        if events & EVENT_WRITE:
+            found.append(writer)
+        return found
 
     def _call_soon(self, callback: Callable[..., None], *args: object) -> None:
         handle = self._network.call_soon(callback, *args)
@@ -344,7 +352,7 @@ class SimulatedSocket(socket.socket):
 
     def _yield_unless_ready(self, call: str, event: int) -> None:
         """Let others run before a non-blocking call that would fail, since it may be in a loop."""
-        if not self._is_closed() and not self.ready() & event:
+        if not self._is_closed() and not self.ready(event):
             threads = self._network.threads
             threads.poll_socket(f"socket.{call}", is_to_real_server=self.is_to_real_server)
 
@@ -359,17 +367,17 @@ class SimulatedSocket(socket.socket):
         """If the socket is blocking, suspend this thread until the socket is ready for *event*."""
         if not self._blocks_thread():
             gateway = None if self._timeout == 0 else self._gateway
-            while gateway is not None and not self.ready() & event and gateway.serve_now():
+            while gateway is not None and not self.ready(event) and gateway.serve_now():
                 pass
             # We are on the event loop's thread, which normally must not block, so return. The
             # exception is when a real database server has not replied yet and worker threads exist.
             # Then we must wait, because one of those threads may hold a lock that our statement
             # needs.
-            if gateway is None or self.ready() & event or not self._network.threads.calls:
+            if gateway is None or self.ready(event) or not self._network.threads.calls:
                 return
 
         def is_ready() -> bool:
-            return self._fd < 0 or bool(self.ready() & event)
+            return self._fd < 0 or bool(self.ready(event))
 
         threads = self._network.threads
         # Give other threads a chance to run, even though this call won't block. A socket to a real
@@ -412,7 +420,7 @@ class SimulatedSocket(socket.socket):
         if not 0 <= port < PORTS.stop:
             raise OverflowError("port must be 0-65535.")
         host = host.removeprefix(MAPPED) or ANY_HOST[self.family]
-        is_resolved = host == "127.0.0.1" and type(port) is int
+        is_resolved = host in _RESOLVED and type(port) is int
         if not is_resolved and (self.family == AF_INET or host.strip("0123456789.")):
             host = str(_socket.getaddrinfo(host, port, self.family)[0][4][0])
         if self.family == AF_INET:

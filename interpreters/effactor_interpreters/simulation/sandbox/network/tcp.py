@@ -175,7 +175,9 @@ class MemorySocket(SimulatedSocket):
         return not (self._is_late() or (peer is not None and peer._is_held()))
 
     def _readable(self) -> int:
-        return max(0, len(self._unread) - (self._in_flight if self._is_late() else 0))
+        if self._in_flight and self._is_late():
+            return max(0, len(self._unread) - self._in_flight)
+        return len(self._unread)
 
     def _room(self) -> int:
         peer = self._peer()
@@ -184,13 +186,17 @@ class MemorySocket(SimulatedSocket):
             return own
         return own + int(peer._options[SOL_SOCKET, SO_RCVBUF]) - len(peer._unread) - peer._on_wire
 
-    def ready(self) -> int:
+    def ready(self, events: int) -> int:
         if self._backlog is not None:
-            return EVENT_READ if self._backlog else 0
+            return events & EVENT_READ if self._backlog else 0
         if self._held_connect is not None:
             return 0
-        reads = self._readable() > 0 or self._is_at_end()
-        return EVENT_READ * reads | EVENT_WRITE * (not self._can_send or self._room() > 0)
+        found = 0
+        if events & EVENT_READ and (self._readable() or self._is_at_end()):
+            found = EVENT_READ
+        if events & EVENT_WRITE and (not self._can_send or self._room() > 0):
+            found |= EVENT_WRITE
+        return found
 
     def poll(self) -> None:
         """Schedule an event if the peer has acted, or if a read or write callback can run."""
@@ -221,9 +227,12 @@ class MemorySocket(SimulatedSocket):
         # A connection that has reached a listener is complete, so no partition holds that news.
         is_remote = is_from_other and self._is_connected()
         ways: dict[Packet, Callable[[], object]] = {}
+        whole = Packet("", "", size, is_remote=is_remote)
+        self._describe(whole)
         for cut in cuts:
-            packet = Packet(cut, "", size, is_remote=is_remote)
-            self._describe(packet)
+            packet = whole
+            if cut:
+                packet = Packet(cut, whole.words, size, whole.data, is_remote, whole.transfer)
             ways[packet] = self._while_open(partial(MemorySocket._arrive, packet=packet))
         target = path_of_owner(self.actor)
         if self._gateway is not None:
@@ -694,9 +703,10 @@ class MemorySocket(SimulatedSocket):
         self._check(self.getsockopt(SOL_SOCKET, socket.SO_ERROR) or errno.EPIPE * is_broken)
         # Normally one free byte of buffer space is enough to send. But a blocking send on the event
         # loop's thread needs room for all its data, because it cannot wait for more space.
-        if self._room() < (1 if self._timeout == 0 or self._blocks_thread() else size):
+        room = self._room()
+        if room < (1 if self._timeout == 0 or self._blocks_thread() else size):
             raise self._would_block("send")
-        sent = bytes(memoryview(data).cast("B")[: self._room()])
+        sent = bytes(memoryview(data).cast("B")[:room])
         if sent and peer:
             lost = self._network.fault("reset", self._server, "", "half")
             # An injected reset delivers either none or half of the data before the connection

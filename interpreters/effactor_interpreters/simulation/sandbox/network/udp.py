@@ -168,9 +168,9 @@ class DatagramSocket(SimulatedSocket):
         self._routes: dict[Any, _Route] = {}
         self._has_shut_down = False
 
-    def ready(self) -> int:
+    def ready(self, events: int) -> int:
         is_woken = self._has_shut_down and self._timeout is None
-        return EVENT_READ * (bool(self._received) or is_woken) | EVENT_WRITE
+        return events & (EVENT_READ * (bool(self._received) or is_woken) | EVENT_WRITE)
 
     def takes(self, route: _Route) -> bool:
         """Return whether this socket gets the datagrams of *route*."""
