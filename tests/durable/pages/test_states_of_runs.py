@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 from uuid import UUID
 
 import pytest
-from lives import process, ticking
+from lives import outsider, process, ticking
 from ui_clients import FAMILY, PERSIAN, approval, echo, failing, links, mounted, refuse, text_of
 from ui_troubles import confirm, get_stuck, read
 from waiting import until
@@ -248,6 +248,15 @@ async def test_children_are_sorted_as_they_began_and_those_left_out_are_counted(
     assert re.findall(r"\bc\d+", listed) == ids
     assert [run.id for run in later] == ids[10:]
     assert "Not shown: 3 more that were cancelled" in page
+
+
+async def test_pending_signals_that_are_left_out_are_mentioned(where: str) -> None:
+    async with outsider(approval, path=where) as durable, mounted(durable) as web:
+        await durable.start(approval(), id="a")
+        assert "Not shown" not in await read(web, "run?id=a")
+        for number in range(21):
+            await durable.signal("a", "approved", number)
+        assert "Not shown: any that came after these 20" in await read(web, "run?id=a")
 
 
 # ---------------------------------------------------------------- a lost worker

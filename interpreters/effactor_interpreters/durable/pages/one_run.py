@@ -293,13 +293,19 @@ class RunView:
             return "waiting"
         if self.has_lost_worker:
             return "its worker is gone"
-        return "waits for a worker" if self.record.owner is None else "in flight"
+        if self.record.owner is not None:
+            return "in flight"
+        return "waits for a worker" if self.record.state == "running" else "no outcome yet"
 
     @property
     def latest_signal(self) -> TimelineRow | None:
         """The row of the last signal from a user."""
         signals = [row for row in self.rows if row.kind == "signal" and row.number]
         return signals[-1] if signals else None
+
+    def may_be_cut(self, items: list[WaitingItem] | list[HeldTicket]) -> bool:
+        """Return whether the run may have more such *items* than we have read."""
+        return len(items) == _MAX_LISTED_ITEMS
 
     @property
     def waits_only_in_inboxes(self) -> bool:
