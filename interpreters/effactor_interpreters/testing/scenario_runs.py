@@ -23,7 +23,11 @@ from effactor._internal.lazy_annotations import signature
 from effactor._internal.quoting import text_for_report
 from effactor._internal.shown_errors import cause_or_context, notes_of
 from effactor_interpreters.fibers.diagnosis.user_code import is_stdlib_or_effactor
-from effactor_interpreters.simulation.choices.conditions import DEFAULT_CONDITIONS, Conditions
+from effactor_interpreters.simulation.choices.conditions import (
+    DEFAULT_CONDITIONS,
+    Conditions,
+    checked_latency,
+)
 from effactor_interpreters.simulation.choices.servers import real_servers
 from effactor_interpreters.simulation.choices.token import Recording, decode, is_of_later_release
 from effactor_interpreters.simulation.errors import BadToken, NonDeterminism, Violation
@@ -281,6 +285,7 @@ class ItemSearch:
             given["order"],
             to_seconds(given["max_delay"]),
             real_servers("explore", self._servers.urls, self._servers.reset),
+            checked_latency("explore", given["latency"]),
         )
         request = checked_request(
             "explore",
@@ -464,8 +469,9 @@ def _why_outdated(recording: Recording, settings: dict[str, Any]) -> str:
             return f"contains the fault {fault.kind}, which the test does not allow any more"
     # The configured faults can change the delivery mode. Compare the token with the mode that the
     # test would really use.
-    settings = settings | {"delivery": conditions.delivery}
-    for name in ("order", "max_delay", "jitter", "delivery"):
+    latency = checked_latency("explore", settings.get("latency"))
+    settings = settings | {"delivery": conditions.delivery, "latency": latency}
+    for name in ("order", "max_delay", "jitter", "delivery", "latency"):
         had = getattr(recording.conditions, name)
         asked = settings.get(name, getattr(DEFAULT_CONDITIONS, name))
         # Accept a token that allows fewer reorderings or shorter delays than the test does. Such
