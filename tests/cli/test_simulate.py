@@ -298,6 +298,12 @@ def test_time_decides_when_timers_may_fire(shell: Shell) -> None:
     assert shell.effactor("simulate", "race:timers", "--max-delay", "0").status == 0
 
 
+def test_latency_is_a_pair_of_seconds(shell: Shell) -> None:
+    result = shell.effactor("simulate", "race:fine", "--schedules", "1", "--latency", "0.1", "2")
+    assert "latency 0.1 to 2 s" in result.out
+    assert shell.effactor("simulate", "race:fine", "--latency", "2", "1").status == 2
+
+
 def test_progress_goes_to_a_terminal_and_only_there(
     shell: Shell, monkeypatch: pytest.MonkeyPatch
 ) -> None:

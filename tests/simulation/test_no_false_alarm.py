@@ -22,6 +22,9 @@ if TYPE_CHECKING:
 # A node that crashes does not close its database.
 pytestmark = pytest.mark.filterwarnings("ignore:unclosed database:ResourceWarning")
 
+type Latency = tuple[float, float] | None
+
+LATENCIES = pytest.mark.parametrize("latency", [None, (0.001, 0.3)], ids=["instant", "latency"])
 WRITERS: Final = ("ann", "bob")
 ALL_FAULTS: Final = Faults(
     3,
@@ -50,7 +53,7 @@ class Node(Actor):
         self.task = asyncio.ensure_future(self._main())
 
 
-def explore_service(service: Service, folder: Path, schedules: int) -> Verdict:
+def explore_service(service: Service, folder: Path, schedules: int, latency: Latency) -> Verdict:
     runs = count()
 
     def each_entry_is_stored_once(sim: Simulation) -> None:
@@ -64,21 +67,25 @@ def explore_service(service: Service, folder: Path, schedules: int) -> Verdict:
             sim.spawn(partial(Node, partial(service.write, name, confirmed)), name)
         sim.advance(4)
 
-    return explore(each_entry_is_stored_once, schedules=schedules, seed=SEED, faults=ALL_FAULTS)
+    return explore(each_entry_is_stored_once, schedules, SEED, faults=ALL_FAULTS, latency=latency)
 
 
 @pytest.mark.search
 @pytest.mark.parametrize("name", SERVICES)
-def test_correct_nodes_pass_a_few_orders(name: str, tmp_path: Path) -> None:
-    verdict = explore_service(SERVICES[name], tmp_path, 12)
+@LATENCIES
+def test_correct_nodes_pass_a_few_orders(name: str, latency: Latency, tmp_path: Path) -> None:
+    verdict = explore_service(SERVICES[name], tmp_path, 6, latency)
     assert verdict.ok, str(verdict)
     assert any(verdict.injected.values())
 
 
 @pytest.mark.campaign
 @pytest.mark.parametrize("name", SERVICES)
-def test_correct_nodes_pass_300_orders_with_all_kinds_of_faults(name: str, tmp_path: Path) -> None:
-    verdict = explore_service(SERVICES[name], tmp_path, 300)
+@LATENCIES
+def test_correct_nodes_pass_300_orders_with_all_kinds_of_faults(
+    name: str, latency: Latency, tmp_path: Path
+) -> None:
+    verdict = explore_service(SERVICES[name], tmp_path, 300, latency)
     assert verdict.ok, str(verdict)
     of_packets = {"drop", "duplicate", "delay"} if name == "UDP" else {"reset", "refuse"}
     happened = {kind for kind, times in verdict.injected.items() if times}

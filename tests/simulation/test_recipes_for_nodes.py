@@ -20,7 +20,7 @@ from effactor import Actor, ActorRef, ActorStopped, AskTimeout
 from effactor.faults import Faults
 from effactor.interpreters import Simulation, explore, simulate
 
-PORTS: Final = {"a": 8001, "b": 8002, "c": 8003}
+NAMES: Final = ("a", "b", "c")
 
 VISITS: Final = """
 import asyncio
@@ -48,8 +48,8 @@ def test_the_store_survives_all_faults_if_it_continues_with_its_highest_version(
 
     class Node(Actor[str]):
         def __init__(self, name: str, folder: Path) -> None:
-            peers = [port for other, port in PORTS.items() if other != name]
-            self.store = make_store(PORTS[name], peers, folder / f"{name}.json")
+            peers = [other for other in NAMES if other != name]
+            self.store = make_store(peers, folder / f"{name}.json")
 
         async def on_started(self) -> None:
             await self.store.start()
@@ -68,7 +68,7 @@ def test_the_store_survives_all_faults_if_it_continues_with_its_highest_version(
 
     async def scenario(sim: Simulation) -> None:
         folder = Path(mkdtemp(dir=tmp_path))
-        nodes = [await sim.system.spawn(partial(Node, name, folder), name) for name in PORTS]
+        nodes = [await sim.system.spawn(partial(Node, name, folder), name) for name in NAMES]
         await write(nodes[0], "open")
         await write(nodes[0], "shut")
         await asyncio.sleep(30)
@@ -76,7 +76,7 @@ def test_the_store_survives_all_faults_if_it_continues_with_its_highest_version(
 
     kinds: dict[str, Any] = dict.fromkeys(("restart", "crash", "pause", "partition"), True)
     faults = Faults(3, **kinds, lasting=3, heal=["/a", "/b", "/c"], heal_after=10)
-    verdict = explore(scenario, schedules=50, faults=faults)
+    verdict = explore(scenario, schedules=50, faults=faults, latency=(0.001, 0.02))
     assert verdict.ok, str(verdict)
     assert all(verdict.injected[kind] for kind in kinds)
 

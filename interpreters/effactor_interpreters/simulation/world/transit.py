@@ -19,7 +19,7 @@ from __future__ import annotations
 
 from heapq import heappop, heappush
 from itertools import count
-from typing import TYPE_CHECKING, NamedTuple, final
+from typing import TYPE_CHECKING, Final, NamedTuple, final
 
 from effactor_interpreters.fibers.synchronous import SECOND
 
@@ -30,6 +30,8 @@ if TYPE_CHECKING:
     from effactor_interpreters.simulation.events.events import Key
     from effactor_interpreters.simulation.world.clock import VirtualClock
     from effactor_interpreters.simulation.world.randomness import Randomness
+
+_MICROSECOND: Final = SECOND // 1_000_000
 
 
 class _UnderWay(NamedTuple):
@@ -67,7 +69,8 @@ class Transit:
         """
         due = self._clock.nanoseconds
         if source != target:
-            due += self._low + round(self._chance.of_link(source, target).random() * self._spread)
+            extra = int(self._chance.of_link(source, target).random() * self._spread)
+            due += self._low + extra - extra % _MICROSECOND  # reports show every digit
         due = self._last_due[line] = max(due, self._last_due.get(line, 0))
         heappush(self.queue, _UnderWay(due, next(self._numbers), arrive))
 
