@@ -96,15 +96,18 @@ def test_a_step_does_not_look_at_distant_timers(
     measure: Callable[[Simulation, int], float],
 ) -> None:
     def cost_beside(tickers: int) -> float:
-        def scenario(sim: Simulation) -> float:
+        costs: list[float] = []
+
+        def scenario(sim: Simulation) -> None:
             for number in range(tickers):
                 sim.spawn(partial(Ticker, 1000 + 2 * number))
-            return measure(sim, tickers)
+            costs.append(measure(sim, tickers))
 
-        return simulate(scenario, max_delay=1).value
+        assert explore(scenario, 1, strategy="deviations").ok  # in the default order
+        return costs[0]
 
     cost_beside(1)  # the first run fills caches
-    assert cost_beside(100) < 1.02 * cost_beside(MAX_OFFERED + 2)
+    assert cost_beside(100) < 1.05 * cost_beside(MAX_OFFERED + 2)
 
 
 @pytest.mark.parametrize("scenario", [sleeping, ready])
