@@ -171,6 +171,19 @@ def test_a_callback_that_was_cancelled_takes_no_step() -> None:
     assert steps(cancels=True) == steps(cancels=False)
 
 
+def test_a_timer_that_is_cancelled_after_it_has_queued_its_callback_takes_no_further_step() -> None:
+    def steps(*, cancels: bool) -> int:
+        async def scenario(_: Simulation) -> None:
+            loop = asyncio.get_running_loop()
+            loop.call_later(1, lambda: second.cancel() if cancels else None)
+            second = loop.call_later(1, lambda: None)
+            await asyncio.sleep(2)
+
+        return simulate(scenario, order="asyncio").steps
+
+    assert steps(cancels=True) == steps(cancels=False) - 1
+
+
 def test_waiters_of_a_lock_get_it_in_the_order_they_came() -> None:
     async def scenario(_: Simulation, log: list[Any]) -> None:
         lock = asyncio.Lock()

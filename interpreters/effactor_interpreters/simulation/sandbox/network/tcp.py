@@ -425,8 +425,12 @@ class MemorySocket(SimulatedSocket):
 
     def _listener_at(self, address: Any) -> MemorySocket | None:
         for each in self._network.sockets.values():
-            is_listening = each._backlog is not None and isinstance(each, MemorySocket)
-            if is_listening and each._answers(self.actor, address):
+            is_listening = each._backlog is not None
+            if (
+                is_listening
+                and isinstance(each, MemorySocket)
+                and each._answers(self.actor, address)
+            ):
                 return each
         return None
 
