@@ -70,8 +70,9 @@ class KeyScope:
     identity: str = ""
     attempt: StepAttempt | None = None
     prefix: str = ""
-    counts: dict[str, int] = field(default_factory=dict[str, int])
-    calls: dict[str, object] = field(default_factory=dict[str, object])
+    # Calling `dict[str, int]` would take longer than all the rest of the constructor.
+    counts: dict[str, int] = field(default_factory=lambda: {})  # noqa: PIE807
+    calls: dict[str, object] = field(default_factory=lambda: {})  # noqa: PIE807
     outer: KeyScope | None = None
     order_checks: dict[str, CheckpointId | None] | None = None
     factories: dict[str, object] | None = None

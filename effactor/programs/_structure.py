@@ -166,7 +166,7 @@ def require_programs(where: str, values: tuple[Any, ...]) -> None:
     """Check that all values are programs."""
     for index, value in enumerate(values):
         # Test first, so that we format the argument's name only if there is an error.
-        if not is_program(value):
+        if not isinstance(value, _program_class[0]):
             _ = require_program(where, f"programs[{index}]", value)
 
 

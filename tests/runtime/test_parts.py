@@ -455,8 +455,6 @@ def count_once() -> Do[Any, Any]:
 async def test_no_feature_gives_the_system_an_attribute(tmp_path: Path) -> None:
     pytest.importorskip("opentelemetry")
     system = ActorSystem(store=tmp_path / "actors.db", dispatchers={"io": 1})
-    attributes = vars(system_of(system))
-    names_before = set(attributes)
 
     async with system, Durable(system, tmp_path / "runs.db", [count_once]) as durable:
         with trace_messages(system):
@@ -465,5 +463,7 @@ async def test_no_feature_gives_the_system_an_attribute(tmp_path: Path) -> None:
             await system.publish(topic("numbers", int), 1)
             assert await durable.run(count_once(), id="run") == 1
 
-    assert set(attributes) == names_before
+    state = system_of(system)
+    assert vars(state) == {}  # the system's own attributes are slots
+    attributes = {name: getattr(state, name) for name in state.__slots__}
     assert [name for name, value in attributes.items() if isinstance(value, Part)] == []

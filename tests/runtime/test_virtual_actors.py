@@ -791,7 +791,8 @@ async def test_memory_returns_when_the_actors_have_stopped(system: ActorSystem) 
     await asyncio.sleep(30)
     inside: Any = vars(registry)["_activations"]
     held: dict[str, Any] = {name: getattr(inside, name) for name in ("active", "callbacks")}
-    held |= vars(system_of(system))
+    state = system_of(system)
+    held |= {name: getattr(state, name) for name in dir(state)}
     kinds = (dict, list, set)
     names = [name for name in held if isinstance(held[name], kinds)]
     sizes = {name: len(held[name]) for name in names}

@@ -20,7 +20,7 @@ Begin with `ENGINE` of `synchronous.py`, which has the nodes that mean the same 
 
 **The loop** calls `fiber.start(program)`, and then runs woken fibers and timers until the fiber has
 an `outcome`, which is an `Exit`. If nothing is left to run before that, the program is deadlocked.
-At the end it calls `fiber.abandon()`, which closes what is still open. `VirtualOwner.run` of
+It then calls `fiber.abandon()`, which closes what is still open. `VirtualOwner.run` of
 `synchronous.py` is such a loop. `run_free` beside it shows how to turn the outcome into a result,
 and how to begin the next round of a program that returns `Again`.
 

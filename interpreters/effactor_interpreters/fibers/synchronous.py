@@ -14,6 +14,7 @@ from collections import deque
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from datetime import UTC, datetime
+from functools import cached_property
 from typing import Any, Final, Never, cast, overload
 
 from effactor._internal.quoting import quoted
@@ -77,7 +78,6 @@ class VirtualOwner:
 
     def __init__(self) -> None:
         self.nanoseconds: int = 0  # virtual time since the start of the run
-        self.coordination: Contents = Contents()
         self._ready: deque[Fiber] = deque()
         # How often each ready fiber has been overtaken while it has waited for its turn.
         self._overtaken: dict[Fiber, int] = {}
@@ -102,9 +102,10 @@ class VirtualOwner:
                     what = "nothing" if pending is None else describe_without_text(pending)
                     self.on_deadlock(Deadlock((f"the program waits for {what}",), cycle=False))
             return fiber.outcome
-        finally:
+        except BaseException:
             # After a deadlock or a fatal exception, do-block generators are still open. Close them.
             fiber.abandon()
+            raise
 
     def run_ready(self) -> None:
         """Run fibers until none is ready."""
@@ -150,6 +151,11 @@ class VirtualOwner:
     def full_path(self) -> str:
         """The description, because only actors and the runs of an actor system have paths."""
         return self.description
+
+    @cached_property
+    def coordination(self) -> Contents:
+        """Created on first use, because that takes longer than a small program."""
+        return Contents()
 
     def wake(self, fiber: Fiber) -> None:
         self._ready.append(fiber)
@@ -292,8 +298,9 @@ def run_free(
             effects[cls] = function
     if effects:
         program = Handle(program, tuple(effects.items()))
+    table = ignoring_fiber_argument(operations) if operations else ENGINE
     owner = VirtualOwner()
-    result = answer_of(owner.run(Fiber(ignoring_fiber_argument(operations), owner), program))
+    result = answer_of(owner.run(Fiber(table, owner), program))
     if type(result) is Again:
         result = run_free(rounds_after(program, result), handlers)
     check_result(result, program)

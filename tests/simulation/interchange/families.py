@@ -266,6 +266,16 @@ FAMILIES: Final = {
             sleep,
         )
     ),
+    "shortcuts of runs": Family(
+        (
+            *[lambda draw: s.AwaitInProgram(draw.steps(draw.one_of(0, 1, 2)))] * 3,
+            *[lambda draw: s.WithTimeout(draw.branch(), draw.one_of(0, 1, 1, 2))] * 2,
+            lambda draw: s.StartTask(draw.branch()),
+            any_combinator,
+            call_soon,
+            sleep,
+        )
+    ),
     "handlers": Family(
         (
             lambda draw: s.AskNewActor(draw.work()),

@@ -735,6 +735,16 @@ class Both(Step):
 
 
 @dataclass(frozen=True)
+class WithTimeout(Step):
+    steps: Steps = ()
+    seconds: float = 1
+
+    @override
+    def program(self, stage: Stage, name: str) -> AnyProgram:
+        return as_program(self.steps, stage, name).timeout(self.seconds)
+
+
+@dataclass(frozen=True)
 class BothInTasks(Step):
     first: Steps = ()
     second: Steps = ()

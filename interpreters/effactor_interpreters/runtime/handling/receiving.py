@@ -66,6 +66,8 @@ def receive(envelope: MessageEnvelope, cell: Cell, *, is_prepared: bool = False)
     """
     configuration = envelope.cell.configuration
     has_limits = configuration is not None and configuration.has_limits
+    scope = None
+    outer_scope = None
     if not is_prepared:
         if has_limits or not envelope.is_simple:
             return (yield from _outermost_layer(envelope, cell))
@@ -73,7 +75,9 @@ def receive(envelope: MessageEnvelope, cell: Cell, *, is_prepared: bool = False)
         # setup.
         if envelope.key is not None:
             scope = new_scope(envelope, envelope.key, cell)
-            return (yield from _receive_with_key(envelope, cell, scope))
+            if envelope.checkpoints is not None:
+                return (yield from _receive_with_key(envelope, cell, scope))
+            outer_scope = scope.enter()
 
     system = cell.system
     message = envelope.message
@@ -130,6 +134,8 @@ def receive(envelope: MessageEnvelope, cell: Cell, *, is_prepared: bool = False)
             raise
         answer = None
     finally:
+        if scope is not None:
+            scope.leave(outer_scope)
         envelope.end_handling()
         extras.envelope = outer_envelope
         if router is not None:

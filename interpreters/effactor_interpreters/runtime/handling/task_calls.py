@@ -3,8 +3,17 @@
 We wait for a cancelled task without a time limit, as trio waits for a thread. So no cleanup begins,
 and no permit is returned, before its step has ended.
 
-Rejected: continuing after a few seconds. A cleanup that refunds a payment could then run before the
-charge completes.
+The task of a `free_call` starts *eagerly*, on the program's stack, if nothing in its run could
+otherwise come before it or cancel it. A call that does not wait then needs no iteration of the
+event loop. The simulator starts no task eagerly, but tries the equivalent order.
+
+Rejected:
+
+* Continuing after a few seconds. A cleanup that refunds a payment could then run before the charge
+  completes.
+* An eager start beside other branches. The call would begin although it has lost a race, or before
+  the calls of earlier branches.
+* An eager start with a task factory, which need not accept the argument.
 """
 
 from __future__ import annotations
@@ -13,7 +22,7 @@ import asyncio
 from asyncio import CancelledError, iscoroutine, isfuture
 from dataclasses import dataclass
 from types import CoroutineType
-from typing import TYPE_CHECKING, Any, Final, final
+from typing import TYPE_CHECKING, Any, Final, Never, final
 
 from effactor._internal.shown_errors import get_logger
 from effactor._steps.scopes import get_current_scope
@@ -23,20 +32,25 @@ from effactor.programs._names import name_of_function
 from effactor_interpreters.fibers.attempts import keep_key
 from effactor_interpreters.fibers.fiber import describe_without_text
 from effactor_interpreters.fibers.outcomes import OperationFailed
+from effactor_interpreters.fibers.parallel import BranchGroup
+from effactor_interpreters.fibers.timeouts import TimeoutWait
 from effactor_interpreters.fibers.timer_labels import TimeoutLabel
 from effactor_interpreters.runtime.state.owning_systems import call_within
+from effactor_interpreters.runtime.state.runs import ProgramRun
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
+    from collections.abc import Awaitable, Callable, Coroutine
 
     from effactor._steps.running_calls import RunningCall
     from effactor.programs._operation import Operation
     from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.fibers.timer_handle import TimerHandle
     from effactor_interpreters.runtime.state.runs import Sender
+    from effactor_interpreters.runtime.state.system import System
 
 _LOG = get_logger("effactor.program")
 _LONG_WAIT: Final = 10.0  # log an error if a cancelled task runs for this many more seconds
+_MAX_ANCESTORS: Final = 8  # a fiber with more of them starts no task eagerly, to limit the search
 
 
 @final
@@ -122,12 +136,15 @@ def await_in_task(
     awaitable: Awaitable[Any],
     operation: Operation[Any, Any],
     call: RunningCall | None = None,
+    *,
+    may_be_eager: bool = False,
 ) -> Any:
     """Run *awaitable* in a task, and suspend *fiber* until the task has finished.
 
     *operation* describes the wait in reports. If the fiber is interrupted, `call.is_cancelled` is
-    set.
+    set. *may_be_eager* allows the task to start on this stack.
     """
+    is_eager = False
     scope = get_current_scope()
     kind = type(awaitable)
     is_native = kind is CoroutineType  # quicker than `isfuture` and `iscoroutine`
@@ -138,21 +155,83 @@ def await_in_task(
         # if the wrapper were cancelled before starting, Python would warn that the inner coroutine
         # was never awaited.
         work: Any = awaitable if is_native or iscoroutine(awaitable) else as_coroutine(awaitable)
-        system = fiber.owner.system
-        created = call_within(system, system.loop.create_task, work)
+        owner = fiber.owner
+        system = owner.system
+        name = None
         if type(operation) is Call:
             # A coroutine has the name of its function, which is cheaper to read there.
             has_name = is_native and not operation.in_thread
             function = work.__qualname__ if has_name else name_of_function(operation.function)
-            run = scope.key if scope is not None and scope.is_stored else fiber.owner.full_path
-            # Not `create_task(name=...)`, which a user's task factory need not accept.
-            created.set_name(f"{function} in {run}")
-        task = created
+            run = scope.key if scope is not None and scope.is_stored else owner.full_path
+            name = f"{function} in {run}"
+        may_be_eager = may_be_eager and type(owner) is ProgramRun and _is_alone(fiber)
+        is_eager = may_be_eager and _has_room_for_task(system)
+        task = call_within(system, _start_now if is_eager else _start_soon, system, work, name)
+        if may_be_eager and not is_eager:
+            system.world.observer.on_task_could_be_eager(task)
     if scope is not None and scope.execution is not None:
         scope.execution.on_call_started(task)
     waiting = TaskCall(fiber, operation, task, call)
-    task.add_done_callback(waiting.ended)
-    return fiber.wait(waiting)
+    suspended = fiber.wait(waiting)
+    if is_eager and task.done():
+        waiting.ended(task)
+    else:
+        task.add_done_callback(waiting.ended)
+    return suspended
+
+
+def _is_alone(fiber: Fiber) -> bool:
+    """Return whether all other fibers of the run only wait for *fiber*, and let it wait."""
+    for _ in range(_MAX_ANCESTORS):
+        if fiber.is_fork or (fiber.interrupted and not fiber.masked):
+            return False
+        scope = fiber.scope
+        while scope is not None:
+            if scope.members:
+                return False
+            scope = scope.outer
+        if fiber.parent is None:
+            return True
+        fiber = fiber.parent
+        wait = fiber.pending
+        if isinstance(wait, BranchGroup):
+            if len(wait.running) + len(wait.leaving) > 1:
+                return False
+        elif type(wait) is not TimeoutWait or not wait.is_before_deadline:
+            return False
+    return False
+
+
+def _has_room_for_task(system: System) -> bool:
+    """Return whether the event loop and the time slice let a task start on this stack."""
+    return system.time_slice.has_time() and system.loop.get_task_factory() is None
+
+
+def _start_soon(
+    system: System, work: Coroutine[Any, Any, Any], name: str | None
+) -> asyncio.Task[Any]:
+    task: asyncio.Task[Any] = system.loop.create_task(work)
+    if name is not None:
+        task.set_name(name)  # a user's task factory need not accept a name
+    return task
+
+
+def _start_now(
+    system: System, work: Coroutine[Any, Any, Any], name: str | None
+) -> asyncio.Task[Any]:
+    run = system.running
+    system.running = None  # the task is the sender of its messages, also before it first waits
+    try:
+        return asyncio.Task(work, loop=system.loop, name=name, eager_start=True)
+    except (KeyboardInterrupt, SystemExit) as error:
+        # Let the event loop raise it, as for any other task, so that the program can clean up.
+        return _start_soon(system, _raise(error), name)
+    finally:
+        system.running = run
+
+
+async def _raise(error: BaseException) -> Never:
+    raise error
 
 
 async def as_coroutine(awaitable: Awaitable[object]) -> object:

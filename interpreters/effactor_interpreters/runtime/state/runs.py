@@ -6,13 +6,14 @@ import asyncio
 from asyncio import CancelledError
 from contextlib import suppress
 from contextvars import Context, copy_context
-from typing import TYPE_CHECKING, Any, TypeAlias, override
+from typing import TYPE_CHECKING, Any, Final, TypeAlias, override
 
 from effactor._internal.context_managers import contextmanager
 from effactor.actors._ref import ActorRef, Unbound
 from effactor.programs._exits import Interrupted, Succeeded
 from effactor.programs._names import name_of
-from effactor_interpreters.fibers.synchronous import answer_of, error_of
+from effactor_interpreters.fibers.fiber import Fiber
+from effactor_interpreters.fibers.synchronous import VirtualOwner, answer_of, error_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator
@@ -21,13 +22,16 @@ if TYPE_CHECKING:
     from effactor.programs._exits import Exit
     from effactor.programs._program import Program
     from effactor_interpreters.fibers.coordination import Contents
-    from effactor_interpreters.fibers.fiber import Fiber
+    from effactor_interpreters.fibers.timeouts import TimeoutWait
     from effactor_interpreters.fibers.timer_handle import TimerHandle
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.system import System
 
 Sender: TypeAlias = "Cell | ProgramRun"
 """The sender of a message: an actor or a running program. Plain asyncio tasks are not included."""
+
+_RELEASED: Final[Fiber[Any]] = Fiber({}, VirtualOwner(), Interrupted())
+"""Takes the place of a released run's fiber, which would form a reference cycle with the run."""
 
 
 class OwnerInSystem:
@@ -69,7 +73,7 @@ class OwnerInSystem:
     def out_of_fuel(self, fiber: Fiber) -> bool:
         """Requeue a program that has run for long without waiting, so that other code can run."""
         self.system.world.observer.on_out_of_fuel(self.full_path)
-        self.system.make_ready(fiber)
+        self.wake(fiber)
         return True
 
     def time_for_dump(self) -> float:
@@ -82,11 +86,36 @@ class OwnerInSystem:
 class ProgramRun(OwnerInSystem):
     """One call of `run_free`, or one run of `system.runs`. It owns the fiber of its program.
 
+    While a live run is on the stack, it *serves* its own ready fibers, so that a branch or a
+    timeout needs no iteration of the event loop. The simulator takes each of these turns as an
+    event, and tries the same order as for a direct call.
+
+    Invariants:
+
+    * The fibers of a run take their turns in the order in which they became ready. So a run does
+      not serve while one of its fibers is in the run queue.
+    * A run serves only within the `TimeSlice`, and never a fiber that has run out of fuel.
+    * When a run leaves the stack, its ready fibers are in the run queue, and each of its timeouts
+      has a timer.
+
     Attributes:
         id: The id of a run of `system.runs` or `free_start`; None for a call of `run_free`.
+        is_serving: Whether a fiber that becomes ready now may get its turn on this stack.
     """
 
-    __slots__ = ("__weakref__", "_path", "_variables", "fiber", "id", "program", "system")
+    __slots__ = (
+        "__weakref__",
+        "_path",
+        "_queued_count",
+        "_ready",
+        "_timeouts",
+        "_variables",
+        "fiber",
+        "id",
+        "is_serving",
+        "program",
+        "system",
+    )
 
     def __init__(self, system: System, program: Program[Any, Any, Any]) -> None:
         self.system: System = system
@@ -94,8 +123,12 @@ class ProgramRun(OwnerInSystem):
         self.id: str | None = None
         self.fiber: Fiber[Sender] = system.new_fiber(system.table, self)
         self._path: str | None = None
-        # The caller's context, copied when the run first waits.
+        # The caller's context, copied when the root fiber first waits.
         self._variables: Context | None = None
+        self.is_serving: bool = False
+        self._ready: list[Fiber] = []  # the fibers to serve, oldest first
+        self._queued_count = 0  # how many of its fibers are in the run queue
+        self._timeouts: dict[TimeoutWait, float] = {}  # those without a timer, and their deadlines
 
     @property
     def path(self) -> str:
@@ -119,9 +152,15 @@ class ProgramRun(OwnerInSystem):
         system = self.system
         previous = system.running
         system.running = self
+        self.is_serving = system.time_slice.has_time()
         try:
-            return self.fiber.start(self.program)
+            if self.fiber.start(self.program) is None:
+                self._variables = copy_context()
+                if self._ready:
+                    self._variables.run(self._serve)
+            return self.fiber.outcome
         finally:
+            self._stop_serving()
             system.running = previous
 
     def begin_in_background(self, run_id: str, variables: Context) -> None:
@@ -132,14 +171,11 @@ class ProgramRun(OwnerInSystem):
         self.system.runs[self] = None
         self.fiber.begin_with(self.program)
 
-    async def end(self) -> Exit[Any, Any]:
-        """Wait for the program to finish. Cancelling this call interrupts the program."""
-        self.system.runs[self] = None
-        self._variables = copy_context()
-        try:
-            return await end_of(self.fiber)
-        finally:
-            self.system.forget_run(self)
+    def release(self) -> None:
+        """Unregister a run whose outcome nobody will read from it any more."""
+        self.system.forget_run(self)
+        self.fiber.on_end = None
+        self.fiber = _RELEASED
 
     def force_stop(self) -> None:
         """Abandon the program without further cleanup, and report it as interrupted."""
@@ -158,13 +194,63 @@ class ProgramRun(OwnerInSystem):
         system = self.system
         previous = system.running
         system.running = self
+        self._queued_count -= 1
+        self.is_serving = not self._queued_count and system.time_slice.has_time()
         try:
-            if self._variables is None:
-                fiber.turn()
-            else:
-                self._variables.run(fiber.turn)
+            if self._variables is None:  # a fatal exception has ended `begin`
+                self._variables = copy_context()
+            self._variables.run(fiber.turn)
+            if self._ready:
+                self._variables.run(self._serve)
         finally:
+            self._stop_serving()
             system.running = previous
+
+    @override
+    def wake(self, fiber: Fiber) -> None:
+        if self.is_serving:
+            self._ready.append(fiber)
+        else:
+            self._queued_count += 1
+            self.system.make_ready(fiber)
+
+    @override
+    def out_of_fuel(self, fiber: Fiber) -> bool:
+        self._stop_serving()
+        return super().out_of_fuel(fiber)
+
+    @override
+    def call_later(self, seconds: float, callback: Callable[[], None], what: str) -> TimerHandle:
+        # Some loops fire the timers of one instant in the order in which they were set.
+        self._set_timers()
+        return self.system.world.call_later(seconds, callback, what)
+
+    def set_timer_later(self, timeout: TimeoutWait) -> None:
+        """Start the time of *timeout*, but set a timer only if its program outlasts the serving."""
+        self._timeouts[timeout] = self.system.time() + timeout.seconds
+
+    def _serve(self) -> None:
+        time_slice = self.system.time_slice
+        ready = self._ready
+        while ready:
+            ready.pop(0).turn()
+            if not time_slice.has_time_left():
+                return
+
+    def _stop_serving(self) -> None:
+        self.is_serving = False
+        if self._ready:
+            for fiber in self._ready:
+                self.wake(fiber)
+            self._ready.clear()
+        if self._timeouts:
+            self._set_timers()
+
+    def _set_timers(self) -> None:
+        for timeout, deadline in self._timeouts.items():
+            if timeout.is_before_deadline:
+                timeout.timer = self.system.loop.call_at(deadline, timeout.on_deadline)
+        self._timeouts.clear()
 
 
 def path_of_run(run_id: str) -> str:

@@ -63,11 +63,21 @@ async def run_free(
         elif is_new and (finishing := system.parts.find(FinishingRuns)) is not None:
             finishing.check_accepts_run()
         run = ProgramRun(system, program)
-        outcome = run.begin()
-        if outcome is None:
-            if on_wait is not None:
-                on_wait(run.fiber)
-            outcome = await run.end()
+        system.runs[run] = None
+        try:
+            outcome = run.begin()
+            if outcome is None:
+                if on_wait is not None:
+                    on_wait(run.fiber)
+                outcome = await end_of(run.fiber)
+        except KeyboardInterrupt, SystemExit:
+            # If a branch has raised this on our stack, the rest of the program must clean up.
+            run.fiber.interrupt()
+            if run.fiber.outcome is None:
+                await end_of(run.fiber)
+            raise
+        finally:
+            run.release()
         result = result_for_caller(system, outcome)
     if type(result) is Again:
         # The program returned `Again`, which asks us to run another program. `rounds_after`

@@ -198,7 +198,7 @@ class RunTable(Part):
                 if child.fiber is not None and child.fiber.owner is owner:
                     self.end(child, outcome)
         else:
-            self._system.forget_run(owner)
+            owner.release()
 
     def end(self, run: _Run, outcome: Exit[Any, Any]) -> None:
         """Keep the outcome, wake those who wait for it, and forget the oldest ended run."""

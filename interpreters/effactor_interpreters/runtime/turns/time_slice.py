@@ -6,7 +6,7 @@ thousands of tasks that are ready together, would keep timers and sockets waitin
 A slice allows `SECONDS` of inline asks. The time from a task's first ask to the end of its latest
 one counts. The time between two tasks does not: the loop would have run both in this turn anyway.
 When a slice is used up, the next one begins only if the loop has had a turn since it began. Until
-then, asks go through the run queue.
+then, asks go through the run queue. The fibers that a `ProgramRun` serves itself share this time.
 
 Invariants:
 
@@ -129,6 +129,11 @@ class TimeSlice:
             self._deadline += now - self.now
             self.now = now
         return self.now < self._deadline or self._begin_next()
+
+    def has_time_left(self) -> bool:
+        """Read the clock, and return whether work that `has_time` has allowed may continue."""
+        self.now = self.clock()
+        return self._thread is not None and (self.now < self._deadline or self._begin_next())
 
     def _begin_next(self) -> bool:
         if self._awaits_loop:
