@@ -357,15 +357,6 @@ def _limit(faults: Faults, kind: Recorded) -> int | None:
     return faults.budget if own is None else own
 
 
-def allows_several_faults(conditions: Conditions) -> bool:
-    """Return whether the search may choose more than one fault in a run."""
-    faults = conditions.faults
-    if faults is None or (faults.budget is not None and faults.budget <= 1):
-        return False
-    limits = [_limit(faults, kind) for kind in conditions.chosen]
-    return None in limits or sum(filter(None, limits)) > 1
-
-
 def with_random_faults(
     chooser: Chooser, conditions: Conditions, seed: str, first: FirstOffers | None = None
 ) -> Chooser:
