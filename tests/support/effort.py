@@ -17,6 +17,9 @@ def sample(*, gate: int, campaign: int) -> int:
     return scaled(campaign if SEED else gate)
 
 
-def seeds(count: int) -> range:
-    """Return so many seeds in the gate, and more and other ones in a campaign."""
-    return range(SEED, SEED + scaled(count))
+def seeds(count: int, *, gate: int | None = None) -> range:
+    """Return so many seeds, and more and other ones in a campaign.
+
+    A slow generator gives the gate only *gate* seeds, which show that it still works.
+    """
+    return range(SEED, SEED + sample(gate=gate or count, campaign=count))

@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 import pytest
 from durable.every_engine import on_engines
-from effort import SEED, scaled
+from effort import SEED, sample, scaled
 from lives import DAY, BusyError, Engine, as_main
 from waiting import until
 
@@ -277,7 +277,7 @@ def test_a_correct_step_is_never_stopped(batch: int) -> None:
         sim.allow(BusyError, ExceptionGroup)  # the process may end before a sender gets them
         await run_with_crashes(Engine("shop.db", {}), seed)
 
-    for number in range(scaled(60)):
+    for number in range(sample(gate=6, campaign=60)):
         ended = simulate(partial(scenario, f"{SEED}-{batch}-{number}"), number, jitter=0)
         if ended.error is not None:
             raise ended.error
@@ -330,7 +330,7 @@ async def run_with_changed_call(engine: Engine, seed: str) -> None:
 
 @pytest.mark.search
 def test_a_changed_call_is_made_again_only_after_a_resume() -> None:
-    for number in range(scaled(40)):
+    for number in range(sample(gate=6, campaign=40)):
         scenario = partial(run_with_changed_call, Engine("shop.db", {}), f"{SEED}-{number}")
         ended = simulate(scenario, number, jitter=0)
         if ended.error is not None:

@@ -47,14 +47,14 @@ IN_GATE_AND_CAMPAIGN: Final = [
 @pytest.mark.search
 @pytest.mark.parametrize(("first", "shops"), IN_GATE_AND_CAMPAIGN)
 def test_no_simulated_order_ends_wrongly(first: int, shops: int) -> None:
-    for seed in seeds(shops):
+    for seed in seeds(shops, gate=1):
         assert_none_is_wrong(simulate_shop(first + seed))
 
 
 @pytest.mark.search
 @pytest.mark.parametrize(("first", "shops"), IN_GATE_AND_CAMPAIGN)
 def test_no_order_keeps_money_silently_without_durable(first: int, shops: int) -> None:
-    for seed in seeds(shops):
+    for seed in seeds(shops, gate=1):
         assert_none_is_wrong(simulate_shop_without_durable(first + seed))
 
 

@@ -46,7 +46,7 @@ def run_trial(seed: int) -> None:
 
 
 @pytest.mark.search
-@pytest.mark.parametrize("batch", seeds(4))
+@pytest.mark.parametrize("batch", seeds(4, gate=1))
 @pytest.mark.parametrize("size", [8, pytest.param(40, marks=pytest.mark.campaign)])
 def test_each_reader_gets_the_last_attempt_of_each_key_in_the_simulator(
     batch: int, size: int

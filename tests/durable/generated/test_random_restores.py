@@ -44,7 +44,7 @@ def run_trial(seed: int) -> None:
 
 
 @pytest.mark.search
-@pytest.mark.parametrize("batch", seeds(4))
+@pytest.mark.parametrize("batch", seeds(4, gate=1))
 @pytest.mark.parametrize("size", [2, pytest.param(8, marks=pytest.mark.campaign)])
 def test_after_restores_each_invoice_is_charged_once(batch: int, size: int) -> None:
     for number in range(size):

@@ -57,7 +57,7 @@ def run_trial(seed: int) -> None:
 
 
 @pytest.mark.search
-@pytest.mark.parametrize("batch", seeds(4))
+@pytest.mark.parametrize("batch", seeds(4, gate=1))
 @pytest.mark.parametrize("size", [8, pytest.param(40, marks=pytest.mark.campaign)])
 def test_no_signal_is_lost_repeated_or_reordered_in_the_simulator(batch: int, size: int) -> None:
     for number in range(size):

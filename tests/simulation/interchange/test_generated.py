@@ -75,7 +75,7 @@ def assert_live_histories_are_simulated(
 def test_each_live_history_is_that_of_a_simulated_order(
     family: str, conditions: str, load: str, count: int
 ) -> None:
-    for seed in seeds(count):
+    for seed in seeds(count, gate=1):
         load_seed = seed if load == "loaded" else None
         check = partial(
             assert_live_histories_are_simulated, CONDITIONS[conditions], load_seed=load_seed
@@ -218,7 +218,7 @@ def assert_messages_stay_in_order(scenario: Scenario, seed: int = 0) -> None:
 
 @pytest.mark.parametrize("family", ["combinators", "tasks", "timers", "handlers", "restarts"])
 def test_no_simulated_message_overtakes_an_earlier_one_to_the_same_actor(family: str) -> None:
-    for seed in seeds(60):
+    for seed in seeds(60, gate=6):
         check = partial(assert_messages_stay_in_order, seed=seed)
         check_with_shrinking(check, scenario_of(family, str(seed)))
 

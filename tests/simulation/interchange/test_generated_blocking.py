@@ -47,7 +47,7 @@ def _no_log() -> Iterator[None]:
 @pytest.mark.parametrize("count", [10, pytest.param(50, marks=pytest.mark.campaign)])
 @pytest.mark.parametrize("family", FAMILIES)
 def test_the_logs_of_each_live_run_are_those_of_a_simulated_order(family: str, count: int) -> None:
-    for seed in seeds(count):
+    for seed in seeds(count, gate=2):
         check_with_shrinking(assert_live_run_is_simulated, scenario_of(family, f"{count} {seed}"))
 
 
@@ -57,7 +57,7 @@ def test_so_are_they_if_each_message_begins_a_run_of_its_thread(
     family: str, count: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     force_runs(monkeypatch)
-    for seed in seeds(count):
+    for seed in seeds(count, gate=2):
         scenario = scenario_of(family, f"runs {count} {seed}")
         check_with_shrinking(assert_live_run_is_simulated, scenario)
 
