@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import asyncio
+from functools import partial
 from typing import Any
 
 import pytest
 
+from effactor import Actor, ActorRef
 from effactor.errors import Livelock
-from effactor.interpreters import simulate
+from effactor.interpreters import Simulation, simulate
 
 
 async def beats(interval: float) -> None:
@@ -31,6 +33,30 @@ def test_a_test_that_sleeps_beside_heartbeats_is_no_livelock(sleeps: list[float]
     run = beside_heartbeats(sleeps)
     assert run.ok, run.error
     assert run.steps > 200
+
+
+@pytest.mark.parametrize("max_steps", [450, 451, 452])
+def test_a_heartbeat_that_waits_for_its_reply_at_the_limit_is_no_deadlock(max_steps: int) -> None:
+    class Follower(Actor[str]):
+        def on_receive(self, message: str) -> None:
+            pass
+
+    class Leader(Actor[str]):
+        def __init__(self, follower: ActorRef[str]) -> None:
+            self.follower = follower
+
+        def on_started(self) -> None:
+            self.context.every(0.1, "beat")
+
+        async def on_receive(self, message: str) -> None:
+            await self.follower.ask(message, timeout=None)
+
+    def scenario(sim: Simulation) -> None:
+        sim.spawn(partial(Leader, sim.spawn(Follower)))
+        sim.advance(15)
+
+    run = simulate(scenario, max_steps=max_steps)
+    assert run.ok, run.error
 
 
 @pytest.mark.parametrize("sleeps", [[1e9], [1] * 10_000])
