@@ -104,12 +104,12 @@ OPERATIONS: Final[dict[str, tuple[Work, float]]] = {
     "publishing to one actor": (publishing(group=None), 19.2),
     "publishing to a consumer group": (publishing(group="all"), 41.2),
     "one operation of a program": (lambda system, times: system.run_free(drawing(times)), 5.7),
-    "a gather of ten asks": (around_an_ask(lambda ask: gather([ask] * 10)), 415),
-    "a race of an ask and a sleep": (around_an_ask(lambda ask: race(ask, free_sleep(LONG))), 95.8),
-    "a timeout of an ask": (around_an_ask(lambda ask: ask.timeout(LONG)), 69.4),
-    "an ask under a semaphore": (around_an_ask(Semaphore(1).with_permit), 53.9),
+    "a gather of ten asks": (around_an_ask(lambda ask: gather([ask] * 10)), 292),
+    "a race of an ask and a sleep": (around_an_ask(lambda ask: race(ask, free_sleep(LONG))), 74.5),
+    "a timeout of an ask": (around_an_ask(lambda ask: ask.timeout(LONG)), 43.5),
+    "an ask under a semaphore": (around_an_ask(Semaphore(1).with_permit), 45.6),
     "an item of a queue": (lambda system, times: system.run_free(through(Queue(), times)), 26.7),
-    "the saga": (sagas, 256),
+    "the saga": (sagas, 188),
     "a simulated run of 20 steps": (simulated_runs, 2710),
 }
 """The work of each row, and its baseline."""

@@ -19,6 +19,8 @@ MODULES: Final = {
     "load": "load",
     "programs": "programs",
     "combinators": "combinators",
+    "workflows": "workflows",
+    "effects": "effects",
     "calls": "calls",
     "others": "others",
     "engine": "engine",

@@ -142,7 +142,7 @@ async def limited(effort: Effort, system: ActorSystem) -> Row:
 
     measured = await _compared(effort, system, effort.times(2_000), one, {"timeout": within})
     what = "timeout of an ask, against asyncio.timeout"
-    return overhead(TOPIC, what, measured, "ours", "timeout", 2.3)
+    return overhead(TOPIC, what, measured, "ours", "timeout", 1.8)
 
 
 class Refused(Exception):

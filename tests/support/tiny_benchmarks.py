@@ -11,7 +11,7 @@ def _topics(names: str) -> list[str]:
 
 COMMANDS: Final = [
     *_topics("service asks tells production memory blocking load programs combinators"),
-    *_topics("calls others engine starting neighbors runs"),
+    *_topics("workflows effects calls others engine starting neighbors runs"),
     "benchmarks.neighbors --tiny --only spawn",
     *_topics("simulator search-processes long-runs heartbeats clusters raft"),
     "benchmarks.bugs.actorbugs --only lost_update --seeds 1",

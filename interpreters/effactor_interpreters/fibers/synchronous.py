@@ -15,7 +15,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from functools import cached_property
-from typing import Any, Final, Never, cast, overload
+from typing import Any, Final, Never, overload
 
 from effactor._internal.quoting import quoted
 from effactor._internal.type_aliases import unaliased
@@ -285,9 +285,24 @@ def run_free(
         TypeError: If the result is a program, which would never run.
     """
     program = require_program("run_free", "program", program)
+    table = ENGINE
+    if handlers:
+        program, table = _with_handlers(program, handlers)
+    owner = VirtualOwner()
+    result: A = answer_of(owner.run(Fiber(table, owner), program))
+    if type(result) is Again:
+        result = run_free(rounds_after(program, result), handlers)
+    check_result(result, program)
+    return result
+
+
+def _with_handlers(
+    program: AnyProgram, handlers: Mapping[type[Any], Callable[[Any], Any]]
+) -> tuple[AnyProgram, dict[type[Any], Callable[[Any, Fiber], Any]]]:
+    """Return *program* inside the handlers of effects, and a table with those of operations."""
     effects: dict[type[Any], Callable[[Any], Any]] = {}
     operations: dict[type[Any], Callable[[Any], Any]] = {}
-    for key, function in (handlers or {}).items():
+    for key, function in handlers.items():
         cls = unaliased(key)
         if not is_effect_class(cls):
             what = "run_free: handlers maps classes of effects to functions"
@@ -298,10 +313,4 @@ def run_free(
             effects[cls] = function
     if effects:
         program = Handle(program, tuple(effects.items()))
-    table = ignoring_fiber_argument(operations) if operations else ENGINE
-    owner = VirtualOwner()
-    result = answer_of(owner.run(Fiber(table, owner), program))
-    if type(result) is Again:
-        result = run_free(rounds_after(program, result), handlers)
-    check_result(result, program)
-    return cast("A", result)
+    return program, ignoring_fiber_argument(operations)

@@ -378,9 +378,10 @@ def text_of_program(program: Program[Any, Any, Any]) -> str:
 
 def check_result(result: object, workflow: object) -> None:
     """Raise TypeError if *workflow* has returned a program, also under `attempt` or `exit`."""
-    if class_of(result) is Succeeded:
+    kind = class_of(result)
+    if kind is Succeeded:
         check_result(cast("Succeeded[object]", result).value, workflow)
-    elif class_of(result) is Success:
+    elif kind is Success:
         check_result(cast("Success[object]", result).unwrap(), workflow)
     elif is_program(result):
         raise unrun_result(result, workflow)
