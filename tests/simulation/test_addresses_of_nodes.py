@@ -99,7 +99,7 @@ def test_a_partition_holds_only_a_connect_to_its_nodes(host: str, *, is_held: bo
         await asyncio.gather(greeting(host), return_exceptions=True)
         return time.monotonic() - began
 
-    async def scenario(sim: Simulation) -> float:
+    async def scenario(sim: Simulation) -> object:
         _, ann = await servers(sim, "bob", "ann")
         client, idle = [await sim.system.spawn(Node, name) for name in ("client", "idle")]
         sim.partition([ann, idle], [client])

@@ -56,7 +56,7 @@ def test_the_constructor_of_a_restarted_node_reads_its_clock() -> None:
         def __init__(self) -> None:
             self.ahead = ahead()
 
-    def scenario(sim: Simulation) -> int:
+    def scenario(sim: Simulation) -> object:
         node = sim.spawn(Reader)
         sim.skew(node, 60)
         sim.restart(node)

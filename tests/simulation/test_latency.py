@@ -127,6 +127,20 @@ def test_what_a_node_has_sent_outlives_it_and_what_is_sent_to_it_is_reset() -> N
     holds(scenario)
 
 
+def test_a_connection_that_outlives_its_node_gets_nothing_that_was_under_way() -> None:
+    async def scenario(sim: Simulation) -> None:
+        listener = socket.create_server(ADDRESS)
+        node = await sim.system.spawn(Node)
+        pooled = await inside(node, partial(socket.create_connection, ADDRESS))
+        accepted, _ = listener.accept()
+        accepted.send(b"late")
+        sim.crash(node)
+        await asyncio.sleep(1)
+        assert pooled.recv(9) == b""
+
+    holds(scenario)
+
+
 @pytest.mark.parametrize("blocks_loop", [False, True])
 def test_a_blocking_socket_waits_for_the_latency(*, blocks_loop: bool) -> None:
     def serve() -> None:

@@ -35,7 +35,8 @@ def test_a_test_that_sleeps_beside_heartbeats_is_no_livelock(sleeps: list[float]
     assert run.steps > 200
 
 
-@pytest.mark.parametrize("max_steps", [450, 451, 452])
+@pytest.mark.thorough
+@pytest.mark.parametrize("max_steps", [600, 601, 602])
 def test_a_heartbeat_that_waits_for_its_reply_at_the_limit_is_no_deadlock(max_steps: int) -> None:
     class Follower(Actor[str]):
         def on_receive(self, message: str) -> None:
@@ -53,7 +54,7 @@ def test_a_heartbeat_that_waits_for_its_reply_at_the_limit_is_no_deadlock(max_st
 
     def scenario(sim: Simulation) -> None:
         sim.spawn(partial(Leader, sim.spawn(Follower)))
-        sim.advance(15)
+        sim.advance(25)
 
     run = simulate(scenario, max_steps=max_steps)
     assert run.ok, run.error
