@@ -54,14 +54,14 @@ class Disk:
 class Request(NamedTuple):
     """Asks for a vote, or to append.
 
-    *index* and *index_term* describe the candidate's last entry, or the one before *entries*.
+    *last_index* and *last_term* describe the candidate's last entry, or the one before *entries*.
     """
 
     verb: str
     term: int
     sender: str
-    index: int
-    index_term: int
+    last_index: int
+    last_term: int
     entries: tuple[Entry, ...] = ()
     commit: int = 0
 
@@ -239,11 +239,11 @@ class Server:
             if self.role == "candidate" and _is_majority(1 + votes):
                 self.lead()
         elif reply.agrees:
-            peer.match_index = request.index + len(request.entries)
+            peer.match_index = request.last_index + len(request.entries)
             peer.next_index = peer.match_index + 1
             self.commit_if_replicated(peer.match_index)
         else:
-            peer.next_index = max(1, request.index)
+            peer.next_index = max(1, request.last_index)
             peer.has_news.set()
 
     def commit_if_replicated(self, index: int) -> None:
@@ -270,9 +270,9 @@ class Server:
     def grant(self, request: Request) -> bool:
         last = len(self.log) - 1
         if self.bug is Bug.LONGEST_LOG:
-            is_up_to_date = request.index >= last
+            is_up_to_date = request.last_index >= last
         else:
-            is_up_to_date = (request.index_term, request.index) >= (self.log[last].term, last)
+            is_up_to_date = (request.last_term, request.last_index) >= (self.log[last].term, last)
         if request.term < self.term or self.vote not in {None, request.sender} or not is_up_to_date:
             return False
         self.vote = request.sender
@@ -285,17 +285,17 @@ class Server:
             return False
         self.role = "follower"
         self.put_off_election()
-        if request.index >= len(self.log):
+        if request.last_index >= len(self.log):
             return False
-        has_prefix = self.log[request.index].term == request.index_term
+        has_prefix = self.log[request.last_index].term == request.last_term
         if not has_prefix and self.bug is not Bug.UNCHECKED_PREFIX:
             return False
         self.save()
         entries = tuple(Entry(*each) for each in request.entries)
-        start = request.index + 1
+        start = request.last_index + 1
         if self.log[start : start + len(entries)] != entries:
             self.log = self.log[:start] + entries
             if self.bug is not Bug.UNSAVED_ENTRY:
                 self.save()
-        self.commit_up_to(min(request.commit, request.index + len(entries)))
+        self.commit_up_to(min(request.commit, request.last_index + len(entries)))
         return True
