@@ -31,7 +31,7 @@ class CheckpointId(NamedTuple):
             enclosing scopes.
         within: The `path` of the enclosing checkpoint, or "" if there is none.
         name: The checkpoint's name.
-        comes_first: In a run of format 6, whether it is the first of its name in every attempt.
+        comes_first: For `FirstCalls`: whether it is the first of its name in every attempt.
         scope: The `path` of the agent run or tool call that makes it, or "" if there is none.
         handles: The `path` of the checkpoint whose exception its caller was handling, or "".
     """

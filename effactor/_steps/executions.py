@@ -27,7 +27,7 @@ class ScopeExecution:
     """What a `RepetitionCheck` knows about one execution of a durable step's code.
 
     The code is the function of a step or of a checkpoint, a handler, or one attempt of a retry
-    inside a step. Only runs of format 6 use the attributes after *expected*.
+    inside a step. Only the check `FirstCalls` uses the attributes after *expected*.
 
     Attributes:
         task: The asyncio task or actor that runs the code. None if it is not known.

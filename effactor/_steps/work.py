@@ -58,11 +58,13 @@ class KeyedWork:
         progress_attempts: The current attempt for each key in the progress log.
         secret: The secret that this work has again after a restore of its database, or "".
         has_chosen_key: Whether this is the work on a message whose id the user has chosen.
-        is_of_format_6: Whether this is a step of a run that has format 6.
+        refuses_used_ids: Whether a message's chosen id is refused if it has had another content.
+        refuses_too_large_calls: Whether a child that is too large to compare is refused.
     """
 
     has_chosen_key: bool = False
-    is_of_format_6: bool = False
+    refuses_used_ids: bool = True
+    refuses_too_large_calls: bool = True
 
     def __init__(
         self,

@@ -17,7 +17,6 @@ from typing import TYPE_CHECKING, Final
 
 from effactor.programs._errors import RunStuck
 from effactor_interpreters.durable.records.events import Reaction
-from effactor_interpreters.durable.records.formats import FIRST_FORMAT
 
 if TYPE_CHECKING:
     from effactor_interpreters.durable.engine import RunSnapshot, StoredTimers
@@ -56,7 +55,7 @@ def _newly_overdue(machine: Machine, stored: StoredTimers, now: float) -> list[R
     # We know nothing about the timers that are missing from an incomplete list. So we assume the
     # earliest possible time for them, which reports a run only if it has certainly changed.
     known = stored.due_times
-    if not stored.is_complete and machine.format == FIRST_FORMAT:
+    if not stored.is_complete and not machine.rules.stores_due_times:
         known = [] if stored.wake is None else [stored.wake]
     latest = math.inf if stored.is_complete else max(known, default=math.inf)
     old_due_times = chain(known, repeat(latest))

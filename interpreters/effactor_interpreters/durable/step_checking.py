@@ -25,7 +25,6 @@ from effactor.topics._errors import Undecodable
 from effactor_interpreters.durable.machine.requests import has_returned
 from effactor_interpreters.durable.performing.checkpoints import OTHER_DIGEST, stop_at_other_digest
 from effactor_interpreters.durable.performing.performer import LOG
-from effactor_interpreters.durable.records.formats import FIRST_FORMAT
 from effactor_interpreters.durable.records.steps import origin_of
 from effactor_interpreters.durable.transactions.records import RecordKey
 from effactor_interpreters.durable.transactions.step import TransactionStep
@@ -129,7 +128,7 @@ class StepChecker:
             resumed = partial(checkpoints.read_body, name, checkpoints.RESUMED_STOPS, stop)
             if await read(resumed) is None:
                 return OTHER_DIGEST
-        if stored and step.format == FIRST_FORMAT:
+        if stored and not step.rules.hides_values_in_texts:
             LOG.warning(_MAY_WRITE_TEXTS, quoted(run), step.outline)
         paths = {listed.path for _, listed in stored}
         for work, listed in stored:

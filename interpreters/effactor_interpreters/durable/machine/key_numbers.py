@@ -34,7 +34,7 @@ import re
 from hashlib import blake2b
 from typing import TYPE_CHECKING, Final, NamedTuple, final
 
-from effactor_interpreters.durable.records.formats import FIRST_FORMAT
+from effactor_interpreters.durable.records.formats import RunRules
 
 if TYPE_CHECKING:
     from collections.abc import Hashable
@@ -96,12 +96,12 @@ class KeyCounter:
         due: The latest due time that `free_cron` has returned to the branch, or 0.
     """
 
-    __slots__ = ("_draws", "_format", "_path", "_uses", "_uses_by_draws", "due", "number")
+    __slots__ = ("_draws", "_path", "_rules", "_uses", "_uses_by_draws", "due", "number")
 
-    def __init__(self, run_format: int, path: str = "", due: int = 0) -> None:
+    def __init__(self, rules: RunRules, path: str = "", due: int = 0) -> None:
         self.number: int = 0
         self.due: int = due
-        self._format = run_format
+        self._rules = rules
         self._path = path
         self._uses: dict[int, int] = {}  # how many key positions have had each number
         self._uses_by_draws: dict[tuple[int, str], int] = {}  # likewise, for each kind of draw
@@ -126,7 +126,7 @@ class KeyCounter:
 
     def go_back_to(self, number: int) -> None:
         """Take back the numbers that a failed attempt or a wait for a permit has used."""
-        if self._format > FIRST_FORMAT:
+        if self._rules.attempts_keep_keys:
             self._move_to(number)
 
     def take_renewed(self, key_position: str) -> str:
@@ -153,7 +153,7 @@ class KeyCounter:
     def of_branch(self, parent: KeyPosition, index: Hashable) -> KeyCounter:
         """Create the counter for a branch of the group or fork at *parent*."""
         path = path_of_branch(parent._replace(due=0).text(), index)
-        return KeyCounter(self._format, path, parent.due)
+        return KeyCounter(self._rules, path, parent.due)
 
     def _move_to(self, number: int) -> None:
         self.number = number

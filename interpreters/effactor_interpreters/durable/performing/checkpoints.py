@@ -36,7 +36,6 @@ from effactor.programs._exits import Succeeded
 from effactor.topics._errors import Undecodable, Unencodable
 from effactor_interpreters.durable.performing.first_calls import FirstCalls
 from effactor_interpreters.durable.performing.unreached_calls import UnreachedCalls
-from effactor_interpreters.durable.records.formats import FIRST_FORMAT
 from effactor_interpreters.durable.records.step_errors import OutcomeUnstorable, StepStuck
 from effactor_interpreters.runtime.turns.current_task import running_loop
 from effactor_interpreters.storage.checkpoints import (
@@ -361,7 +360,7 @@ class StepCheckpoints:
         """Return the check for the checkpoints of *scope*, by the rules of the run's format."""
         if scope.execution is None:
             return None
-        check = UnreachedCalls if self.step.format > FIRST_FORMAT else FirstCalls
+        check = UnreachedCalls if self.step.rules.checks_unreached_calls else FirstCalls
         return check(self, scope, scope.execution)
 
     def on_call_begun(self, call: CheckpointId) -> None:

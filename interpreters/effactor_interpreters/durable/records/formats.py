@@ -1,8 +1,7 @@
 """The formats of runs: which releases of effactor can read which run.
 
 A run begins in `START_FORMAT`, and so does each `Again` and each round. The call in the start event
-records that format, which decides the rules of the journal: its keys, the winner of a race of
-signals, and what is refused. Those rules never change while the journal lasts.
+records that format, which decides its `RunRules`. Those never change while the journal lasts.
 
 The engine also stores the oldest format that can read the run. That is the format of its start,
 until the run writes an event that only a later release understands.
@@ -10,6 +9,7 @@ until the run writes an event that only a later release understands.
 Invariants:
 
 * A release reads each format from `FIRST_FORMAT` to `FORMAT`.
+* Other modules choose a rule by `RunRules`, and never by the number of a format.
 * A release leaves a run of a later format to other workers. It stores signals and cancellations for
   that run, and changes nothing else. It never reports the run as damaged or stuck.
 
@@ -23,6 +23,7 @@ Rejected:
 from __future__ import annotations
 
 import re
+from dataclasses import dataclass, fields
 from typing import TYPE_CHECKING, Final, override
 
 from effactor._internal.errors import EffactorError
@@ -59,6 +60,36 @@ _FORMAT_OF_NEW_TAGS: Final = 8
 # How a value begins that has one of the tags of that format. The search is quickest if it
 # begins with the rarest character.
 _NEW_TAG: Final = re.compile(rf'\$(?<=\{{"\$)(?:{GENERIC}|{UNLISTED}|sentinel"|frozendict")')
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RunRules:
+    """The rules in which formats differ. The defaults are those of a new run."""
+
+    attempts_keep_keys: bool = True  # failed attempts and their jitters shift no later key
+    permits_have_own_keys: bool = True  # a permit's key differs from that of the step after it
+    streams_have_own_keys: bool = True  # the keys of a stream's steps do not depend on its forks
+    cron_changes_keys: bool = True  # the keys after a `free_cron` contain its due time
+    digests_name_owners: bool = True  # a digest has the class of each `@actormethod`
+    oldest_signal_wins: bool = True  # in a race; otherwise the first branch wins
+    stores_due_times: bool = True  # an incomplete list of timers still has the earliest ones
+    hides_values_in_texts: bool = True  # no checkpoint was named by an error that quotes values
+    checks_unreached_calls: bool = True  # a repeated step gets `UnreachedCalls`, not `FirstCalls`
+    requires_checkpoint_store: bool = True  # on Temporal; otherwise its absence is only logged
+    refuses_used_ids: bool = True  # a chosen id of a run or message, with another content
+    refuses_too_large_calls: bool = True  # a branch or child that is too large to compare
+    refuses_changed_arguments: bool = True  # a step that has changed them; otherwise it is logged
+    refuses_early_cleanup: bool = True  # see `EarlyCleanup`
+    refuses_unrun_transactions: bool = True  # a transaction's step that nothing will run
+
+
+CURRENT_RULES: Final = RunRules()
+_FIRST_RULES: Final = RunRules(**{rule.name: False for rule in fields(RunRules)})
+
+
+def rules_of(run_format: int) -> RunRules:
+    """Return the rules of a journal that has begun in *run_format*."""
+    return CURRENT_RULES if run_format > FIRST_FORMAT else _FIRST_RULES
 
 
 def format_of(events: Iterable[JournalEvent]) -> int:

@@ -17,7 +17,7 @@ from effactor.actors._spawn_join_watch import Join, Lookup
 from effactor.programs._call import Call, is_transaction
 from effactor.programs._effects import Perform
 from effactor.topics._operations import Publish, Subscribers
-from effactor_interpreters.durable.records.formats import START_FORMAT
+from effactor_interpreters.durable.records.formats import CURRENT_RULES, RunRules
 from effactor_interpreters.fibers.fiber import describe_without_text
 
 if TYPE_CHECKING:
@@ -48,7 +48,7 @@ class DurableStep(NamedTuple):
         secret: The secret of the run, from which a child gets its own. It is empty in
             a Temporal activity, which starts no children.
         encoded: On Temporal, *operation* as it is sent to a worker. It is empty after a replay.
-        format: The format of the run, whose rules hold for the step.
+        rules: The rules of the run's format.
         has_other_digest: Whether the arguments had another digest when the step began, so that its
             checkpoints may get new keys. See `machine/former_arguments.py`.
     """
@@ -62,7 +62,7 @@ class DurableStep(NamedTuple):
     rejected_results: int = 0
     secret: str = ""
     encoded: str = ""
-    format: int = START_FORMAT
+    rules: RunRules = CURRENT_RULES
     has_other_digest: bool = False
 
     @override

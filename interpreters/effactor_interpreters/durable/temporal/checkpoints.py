@@ -16,7 +16,7 @@ from temporalio.client import AsyncActivityCancelledError
 from temporalio.service import RPCError, RPCStatusCode
 
 from effactor_interpreters.durable.performing.performer import LOG
-from effactor_interpreters.durable.records.formats import FIRST_FORMAT
+from effactor_interpreters.durable.records.formats import rules_of
 from effactor_interpreters.durable.records.step_errors import StepStuck
 from effactor_interpreters.durable.temporal.workflow_state import Heartbeat
 from effactor_interpreters.storage import checkpoints
@@ -66,10 +66,10 @@ class TemporalCheckpoints:
         self._database = database
         self._run = checkpoint_prefix(connection) + run
         self._token = token
-        self._run_format = run_format
+        self._rules = rules_of(run_format)
 
     async def list_checkpoints(self, work: str) -> list[ListedCheckpoint]:
-        if self._database is None and self._run_format > FIRST_FORMAT:
+        if self._database is None and self._rules.requires_checkpoint_store:
             raise StepStuck(
                 "a step makes a checkpoint or runs an agent, which needs a database on Temporal; "
                 'give each worker the same Durable(..., store="postgresql://...")'

@@ -31,7 +31,7 @@ from effactor.topics._errors import Undecodable
 from effactor_interpreters.durable.performing.performer import LOG
 from effactor_interpreters.durable.performing.run_steps import PermitStep
 from effactor_interpreters.durable.records.events import JournalEvent, to_json
-from effactor_interpreters.durable.records.formats import format_of, needs_later_release
+from effactor_interpreters.durable.records.formats import format_of, needs_later_release, rules_of
 from effactor_interpreters.durable.records.logged_errors import traceback_of
 from effactor_interpreters.durable.records.step_errors import OutcomeUnstorable, StepStuck
 from effactor_interpreters.durable.records.steps import DurableStep
@@ -295,7 +295,7 @@ class StepActivity:
             trace,
             attempt,
             rejected_results,
-            format=format_in_label(label),
+            rules=rules_of(format_in_label(label)),
             has_other_digest=label.get("has_other_digest", False),
         )
 

@@ -30,7 +30,7 @@ from effactor._internal.module_names import is_effactor_module
 from effactor._steps.running_calls import IN_HANDLER, current_call
 from effactor._steps.scopes import PROGRAM_BODY, current_scope
 from effactor_interpreters.durable.performing.checkpoints import StepCheckpoints
-from effactor_interpreters.durable.records.formats import FIRST_FORMAT
+from effactor_interpreters.durable.records.formats import CURRENT_RULES
 from effactor_interpreters.fibers.diagnosis.discarded_programs import (
     never_reads_result,
     returns_result,
@@ -53,8 +53,8 @@ def refuse_plain_call(name: str, decorator: str) -> None:
     """Raise `TypeError` if nothing will run the step that the function *name* is now building."""
     scope = current_scope.get()
     records = None if scope is None else scope.work.records
-    is_of_format_6 = isinstance(records, StepCheckpoints) and records.step.format == FIRST_FORMAT
-    if scope is PROGRAM_BODY or is_of_format_6:
+    rules = records.step.rules if isinstance(records, StepCheckpoints) else CURRENT_RULES
+    if scope is PROGRAM_BODY or not rules.refuses_unrun_transactions:
         return
     caller = sys._getframe(3)  # above `TransactionStep._check_caller` and `builder_of_calls`
     text = (

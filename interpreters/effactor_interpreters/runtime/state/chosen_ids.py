@@ -48,7 +48,7 @@ def is_chosen(message_id: str, receiver: str) -> bool:
     scope = current_scope.get()
     if isinstance(message_id, InternalId | SubtaskId):
         return False
-    if scope is not None and scope.work.is_of_format_6:
+    if scope is not None and not scope.work.refuses_used_ids:
         return False
     if isinstance(message_id, IdWithSecret):
         return message_id.is_chosen

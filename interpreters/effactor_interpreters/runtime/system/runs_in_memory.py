@@ -341,12 +341,12 @@ def _content_of(where: str, system: System, program: AnyProgram, *, is_compared:
         bound.apply_defaults()
         arguments = dict(bound.arguments)
     scope = current_scope.get()
-    is_of_format_6 = scope is not None and scope.work.is_of_format_6
+    refuses_too_large = scope is None or scope.work.refuses_too_large_calls
     try:
         digest = encoding_of(system).values.loose_digest(
             [name, arguments],
             with_owners=True,
-            refuses_too_large=is_compared and not is_of_format_6,
+            refuses_too_large=is_compared and refuses_too_large,
         )
     except Unencodable as error:
         subject = f"{where}: the call of {name}"
