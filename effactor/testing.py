@@ -33,10 +33,10 @@ _LAZY_NAMES = {
     "explore_races": "effactor_interpreters.testing.races.comparing.exploring",
     "worlds": "effactor_interpreters.testing.hypothesis_worlds",
 }
-_NEED_HYPOTHESIS = {"World", "check_laws", "worlds"}
+_NEED_HYPOTHESIS = dict.fromkeys(("World", "check_laws", "worlds"), "hypothesis")
 
 if not TYPE_CHECKING:
-    _load, __dir__ = public_names(__name__, _LAZY_NAMES)
+    _load, __dir__ = public_names(__name__, _LAZY_NAMES, needs=_NEED_HYPOTHESIS)
 
     def __getattr__(name: str) -> object:
         if name in _NEED_HYPOTHESIS:

@@ -24,6 +24,7 @@
 * `applications`: the modules that define workflows, actors or a web application
 * `private_names`: checks that another library still has the private names that a module uses
 * `lazy`: names and modules that load on first use
+* `extra_types`: what type checkers see in place of the classes of extras
 * `lazy_imports`: reads the variables of a module that has `lazy import` statements
 * `lazy_annotations`: signatures and annotations with names that exist only for type checkers
 * `source_files`: reads the source of a user's module

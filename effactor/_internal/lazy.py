@@ -9,25 +9,30 @@ from __future__ import annotations
 import sys
 from collections.abc import Callable, Iterable, Mapping
 from importlib import import_module
-from types import GenericAlias
+from types import FrameType, GenericAlias
 
 
 def public_names(
-    module: str, homes: Mapping[str, str] | None = None, submodules: Iterable[str] = ()
+    module: str,
+    homes: Mapping[str, str] | None = None,
+    submodules: Iterable[str] = (),
+    needs: Mapping[str, str] | None = None,
 ) -> tuple[Callable[[str], object], Callable[[], list[str]]]:
     """Return a lazy `__getattr__` and a `__dir__` for a module that defines `__all__`.
 
     Put the call under `if not TYPE_CHECKING:`. A type checker that sees a module-level
     `__getattr__` accepts every name, including misspelled ones.
 
-    `dir` lists a lazy name only once it is loaded, because some tools read each name that `dir`
-    lists in each imported module, and would thereby import all of effactor. freezegun does that in
-    `_get_module_attributes`: https://github.com/spulec/freezegun/blob/1.5.5/freezegun/api.py
-    `__all__` has all names.
+    `dir` lists all of `__all__`. But some tools read each name that `dir` lists in each imported
+    module, and would thereby import all of effactor. So freezegun and `inspect.getmembers` get only
+    the names that are loaded, unless `help` is asking. See `_get_module_attributes` in
+    https://github.com/spulec/freezegun/blob/1.5.5/freezegun/api.py
 
     Args:
         homes: Maps each lazily loaded name to the module that defines it.
         submodules: Submodules to import when they are first accessed as attributes.
+        needs: Maps a name to the package without which it cannot be loaded. `dir` omits the name
+            if that package is missing, because `help` and completion would fail on it.
     """
     lazy_names = homes or {}
     submodule_names = frozenset(submodules)
@@ -49,10 +54,27 @@ def public_names(
         raise AttributeError(text, name=name, obj=sys.modules[module])
 
     def names() -> list[str]:
-        public = {*sys.modules[module].__all__, *submodule_names}
-        return sorted(public & vars(sys.modules[module]).keys())
+        variables = vars(sys.modules[module])
+        public: list[str] = variables["__all__"]
+        loaded = {*public, *submodule_names} & variables.keys()
+        if _is_scanning(sys._getframe(1)):
+            return sorted(loaded)
+        from importlib.util import find_spec  # imported late, to keep `import effactor` fast
+
+        missing = {name for name, package in (needs or {}).items() if not find_spec(package)}
+        return sorted(loaded.union(public) - missing)
 
     return load, names
+
+
+def _is_scanning(caller: FrameType) -> bool:
+    """Return whether the *caller* of `dir` is going to read each name, and not for `help`."""
+    if caller.f_globals.get("__name__") not in {"freezegun.api", "inspect"}:
+        return False
+    frame: FrameType | None = caller
+    while frame is not None and getattr(frame.f_globals.get("__spec__"), "name", "") != "pydoc":
+        frame = frame.f_back
+    return frame is None
 
 
 def lazy_module(name: str) -> object:

@@ -27,7 +27,7 @@ from effactor._internal.typevars import A, E, In, M, Out, R
 from effactor.actors._behavior import Behavior
 from effactor.actors._behavior_builder import behavior_of
 from effactor.actors._checks import is_name
-from effactor.actors._class_mistakes import refuse_near_misses, refuse_shared_containers
+from effactor.actors._class_mistakes import containers_of, refuse_near_misses
 from effactor.actors._context import Orchestration, Scheduling
 from effactor.actors._envelope import Asking, Envelope, Middleware, SendOptions
 from effactor.actors._mailboxes import Mailbox
@@ -601,7 +601,7 @@ Target: TypeAlias = Callable[[], Actor[M]] | ActorRef[M]
 def _check_methods(cls: type[Any]) -> None:
     """Look for mistakes, such as a forgotten `yield from`, in an actor and in its mixins."""
     refuse_near_misses(cls)
-    refuse_shared_containers(cls)
+    cls.__effactor_behavior__.containers = containers_of(cls)
     has_actor_methods = any(map(is_method_message, cls.__effactor_behavior__.handled))
     for base in cls.__mro__:
         if base is cls or not (issubclass(base, Actor) or base in Actor.__mro__):

@@ -17,7 +17,6 @@
 # * `_pydantic_tool_calls`: the idempotency key of a tool call, which survives an approval request
 # * `_pydantic_usage`: counts the tokens of each response once, even if a step is repeated
 # * `_pydantic_names`: the check that the installed pydantic-ai has what durable agents need
-# * `_errors`: `ModelFailed`
 
 from typing import TYPE_CHECKING
 

@@ -16,7 +16,7 @@ from langchain_core.callbacks import BaseCallbackHandler
 from langchain_core.messages import BaseMessage
 from langchain_core.outputs import Generation, LLMResult
 
-from effactor.agents._errors import ModelFailed
+from effactor.actors._model_failed import ModelFailed
 from effactor.agents._finish_reasons import (
     CUT_OFF,
     TOOL_CALLED,

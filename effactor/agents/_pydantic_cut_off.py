@@ -24,7 +24,7 @@ from pydantic_ai.capabilities import AbstractCapability
 from pydantic_ai.models.fallback import FallbackModel
 from pydantic_ai.models.wrapper import WrapperModel
 
-from effactor.agents._errors import ModelFailed
+from effactor.actors._model_failed import ModelFailed
 from effactor.agents._finish_reasons import (
     CUT_OFF,
     broken_off_text,

@@ -20,16 +20,19 @@ import ast
 import builtins
 import re
 import warnings
+from collections import deque
 from contextlib import nullcontext
+from enum import EnumType
 from functools import cache, cached_property
 from inspect import CO_GENERATOR, getattr_static
 from opcode import opmap
 from os.path import basename
 from types import CodeType, FunctionType, ModuleType
-from typing import TYPE_CHECKING, Final, NamedTuple, final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
 
 from effactor._internal.lazy_imports import resolving
 from effactor._internal.module_names import is_effactor_module
+from effactor._internal.quoting import class_of
 from effactor._internal.source_files import lines_of
 from effactor.programs._program import Program
 from effactor.programs._structure import is_program_function
@@ -41,6 +44,7 @@ _UNKNOWN: Final = object()
 _METHODS_OF_REFS: Final = frozenset({"free_ask", "free_tell", "free_stop", "free_join"})
 _BLOCKS: Final = ("body", "orelse", "handlers", "finalbody", "cases")
 _DEFINITIONS: Final = (ast.FunctionDef, ast.AsyncFunctionDef, ast.ClassDef)
+_COLLECTIONS: Final = (list, tuple, set, frozenset, dict, deque)
 _MAX_DECORATORS: Final = 20
 
 # The functions that have passed. A method with `@program` is checked twice, because only its class
@@ -190,6 +194,14 @@ def _is_builder(function: object) -> bool:
     return str(function.__annotations__.get("return")).startswith("Program[")
 
 
+def _is_plain_value(value: Any) -> bool:
+    # `isinstance` would evaluate a lazy object, such as Django's settings.
+    kind = class_of(value)
+    if kind in {tuple, frozenset}:
+        return all(map(_is_plain_value, value))
+    return value is not _UNKNOWN and not issubclass(kind, (Program, *_COLLECTIONS))
+
+
 @final
 class _Body:
     """The syntax tree of a function, and what its names mean when it is defined."""
@@ -307,6 +319,10 @@ class _Body:
     def _compared_in(self, node: ast.AST | None) -> Iterator[ast.expr]:
         """Yield the operands that a statement or a condition compares with a plain value."""
         match node:
+            case ast.Compare(left, [ast.Lt() | ast.LtE() | ast.Gt() | ast.GtE()], [right]):
+                yield from (left, right)  # programs have no order
+            case ast.Compare(left, [ast.In() | ast.NotIn()], [right]):
+                yield from (left, right) if self._is_plain(right) else (right,)
             case ast.Compare(left, _, [right]):
                 if self._is_plain(right):
                     yield left
@@ -323,17 +339,23 @@ class _Body:
                 pass
 
     def _is_plain(self, node: ast.expr) -> bool:
-        """Return whether nothing suggests that *node* is a program."""
-        parameters = [each.arg for each in self._tree.args.args if each.arg != "self"]
+        """Return whether *node* is certainly no program, and has none among its items."""
         match node:
-            case ast.Name(name) if parameters == [name]:
-                return False  # a function in `handle` gets an operation, and may compare that
+            case ast.Constant() | ast.JoinedStr() | ast.UnaryOp():
+                return True
             case ast.List(items) | ast.Tuple(items) | ast.Set(items):
                 return all(map(self._is_plain, items))
+            case ast.Call(callee):
+                made = self._value_of(callee)
+                if made is _UNKNOWN and isinstance(callee, ast.Name):
+                    return callee.id in {"len", "int", "float", "str", "bool"} - self._variables
+                return type(made) is type and not issubclass(made, (Program, *_COLLECTIONS))
+            case ast.Attribute(parent) if issubclass(type(self._value_of(parent)), EnumType):
+                return True
+            case ast.Attribute(ast.Name("self")):
+                return False  # an instance may have another value than its class
             case _:
-                # `isinstance` would evaluate a lazy object, such as Django's settings.
-                names_program = issubclass(type(self._value_of(node)), Program)
-                return not names_program and not self._is_program(node)
+                return _is_plain_value(self._value_of(node))
 
     def _programs_in(self, node: ast.expr) -> Iterator[ast.expr]:
         """Yield the programs that get lost with the value of *node*."""

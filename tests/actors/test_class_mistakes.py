@@ -1,15 +1,18 @@
-"""A class is refused for a near miss of a hook, and for a container that its actors share."""
+"""A class is refused for a near miss of a hook, and a spawn for a container of the class."""
 
 import collections
 import dataclasses
+import re
 import typing
-from typing import Any, ClassVar, override
+from functools import partial
+from typing import Any
 
 import attrs
 import pytest
 
-from effactor import Actor, OneForOneStrategy, actormethod, handler
+from effactor import Actor, ActorSystem, OneForOneStrategy, actormethod, free_spawn, handler
 from effactor.agents import PydanticAgent
+from effactor.interpreters import simulate
 
 NAMES = {
     **vars(typing),
@@ -24,6 +27,7 @@ NAMES = {
     "strategy": OneForOneStrategy(),
     "__name__": __name__,
 }
+SHARED = r"all actors of A would share .* set self\.items in"
 PERSISTENT = """
 class Stored(Actor, persistent="stored"):
  def save_state(self): ...
@@ -31,8 +35,11 @@ class Stored(Actor, persistent="stored"):
 """
 
 
-def define(source: str) -> None:
-    exec(source, dict(NAMES))  # noqa: S102
+def define(source: str) -> Any:
+    """Run *source*, and return its class `A`."""
+    names = dict(NAMES)
+    exec(source, names)  # noqa: S102
+    return names["A"]
 
 
 # ---------------------------------------------------------------- near misses
@@ -54,7 +61,7 @@ def define(source: str) -> None:
         ("def on_restarted(self, error): ...", "on_restart"),
         ("def on_prerestart(self, error, message): ...", "on_pre_restart"),
         ("def on_recieve(self, message): ...", "on_receive"),
-        ("@classmethod\n def subscription(cls): ...", "subscriptions"),
+        ("@classmethod\n def subsciptions(cls): ...", "subscriptions"),
         ("keep_child = True", "keep_children"),
     ],
 )
@@ -74,6 +81,10 @@ def test_a_near_miss_of_save_state_is_refused_in_a_persistent_actor() -> None:
     [
         "def _on_startd(self): ...",
         "def load_stats(self): ...",
+        "def on_starred(self): ...",
+        "def on_starting(self): ...",
+        "def subscription(self): ...",
+        "@actormethod\n def on_stared(self): ...",
         "def on_receipt(self, receipt): ...",
         "def stop_polling(self): ...",
         "def subscription(self, customer): ...",
@@ -83,8 +94,8 @@ def test_a_near_miss_of_save_state_is_refused_in_a_persistent_actor() -> None:
         "@actormethod\n def subscription(self): ...",
         "@handler\n def on_received(self, message: int): ...",
         "def on_restarted(self, error): ...\n def on_restart(self, error): ...",
-        "def on_starting(self): ...\n def f(self): return lambda: self.on_starting",
-        "def on_starting(self): ...\n def f(self, kind): getattr(self, f'on_{kind}')()",
+        "def on_startup(self): ...\n def f(self): return lambda: self.on_startup",
+        "def on_startup(self): ...\n def f(self, kind): getattr(self, f'on_{kind}')()",
     ],
 )
 def test_a_similar_name_with_another_purpose_is_accepted(members: str) -> None:
@@ -106,11 +117,22 @@ def test_a_similar_name_with_another_purpose_is_accepted(members: str) -> None:
         "@attrs.define\nclass A(Actor):\n items: list = []",
         "@attrs.define\nclass A(Actor):\n items: list = attrs.field(default=[])",
         "class A(Actor):\n items = []\n def __init__(self): self.other = []",
+        "class A(Actor):\n items: Final[list[int]] = []",
+        "class A(Actor):\n items: Set[int] = set()",
+        "class A(Actor):\n items: MutableMapping[str, Sequence[int]] = {}",
+        "class A(Actor):\n items: Sequence[int] | list[int] = []",
+        "class A(Actor):\n items = []\n def __init__(self): self.items += [1]",
+        "class A(Actor):\n items = []\n def __init__(self):\n  if not self: self.items = []",
+        "class A(Actor):\n items = []\n async def on_started(self): ...",
+        "class A(Actor, reentrant=True):\n items = []",
     ],
 )
-def test_a_container_that_all_actors_would_share_is_refused(source: str) -> None:
-    with pytest.raises(TypeError, match=r"all actors of A would share .* set self\.items in"):
-        define(source)
+async def test_a_container_that_all_actors_would_share_is_refused(source: str) -> None:
+    actor = define(source)
+    async with ActorSystem() as system:
+        for factory in actor, partial(actor):
+            with pytest.raises(TypeError, match=SHARED):
+                await system.spawn(factory, "a")
 
 
 @pytest.mark.parametrize(
@@ -125,62 +147,26 @@ def test_a_container_that_all_actors_would_share_is_refused(source: str) -> None
         "@attrs.define\nclass A(Actor):\n items: list = attrs.Factory(list)",
         "@attrs.define\nclass A(Actor):\n items: list = attrs.field(default=[], converter=list)",
         "@dataclass\nclass A(Actor):\n items: list = field(default_factory=list)",
-        "class A(PydanticAgent):\n deps = {'region': 'eu'}",
+        "class A(Actor):\n items: Final[Mapping[str, int]] = {}",
+        "class A(Actor):\n items: 'Final[Mapping[str, Later]]' = {}",
+        "class A(Actor):\n items: Annotated[Sequence[Later] | None, 1] = []",
+        "class A(Actor):\n items: collections.abc.Set[int] = set()",
+        "del Mapping\nclass A(Actor):\n items: Mapping[str, int] = {}",
+        "type Table[T] = Mapping[str, T]\nclass A(Actor):\n items: Table[int] = {}",
+        "class A(Actor):\n items = []\n def __init__(self): vars(self).update(items=[])",
+        "class A(Actor):\n items = []\n async def on_started(self): self.items = []",
     ],
 )
-def test_a_container_that_is_shared_on_purpose_or_not_at_all_is_accepted(source: str) -> None:
-    define(source)
+async def test_a_container_that_is_shared_on_purpose_or_replaced_is_accepted(source: str) -> None:
+    async with ActorSystem() as system:
+        await system.spawn(define(source))
 
 
-class Cart(Actor[Any]):
-    items: list[str] = []  # noqa: RUF012 - each actor replaces it
-    prices: ClassVar[dict[str, int]] = {}
-
-    def __init__(self) -> None:
-        self.items = []
+def test_a_setting_of_a_base_class_of_effactor_may_be_shared() -> None:
+    agent = define("class A(PydanticAgent):\n deps = {'region': 'eu'}")
+    assert agent.__effactor_behavior__.containers == {}
 
 
-def test_a_container_is_not_shared_only_if_each_actor_replaces_it() -> None:
-    class Extending(Cart):
-        def __init__(self) -> None:
-            super().__init__()
-
-    with pytest.raises(TypeError, match=r"the list Cart\.items"):
-
-        class Conditional(Cart):
-            def __init__(self, items: list[str] | None = None) -> None:
-                if items:
-                    self.items = items
-
-    with pytest.raises(TypeError, match=r"the list Cart\.items"):
-
-        class Adding(Cart):
-            def __init__(self) -> None:
-                self.items += ["bag"]
-
-
-def test_each_branch_or_a_helper_may_replace_a_container() -> None:
-    class Branching(Cart):
-        def __init__(self, items: list[str] | None = None) -> None:
-            if items is None:
-                self.items = []
-            else:
-                self.items = items
-
-    class Clearing(Cart):
-        def __init__(self) -> None:
-            self.clear()
-
-        def clear(self) -> None:
-            self.items = []
-
-    assert Branching().items is not Clearing().items
-    with pytest.raises(TypeError, match=r"the list Cart\.items"):
-
-        class Recursive(Clearing):
-            def __init__(self) -> None:
-                self.clear()
-
-            @override
-            def clear(self) -> None:
-                self.clear()
+def test_the_simulator_refuses_a_shared_container_too() -> None:
+    run = simulate(free_spawn(define("class A(Actor):\n items = []")))
+    assert re.search(SHARED, str(run.error))

@@ -167,3 +167,17 @@ def test_the_docs_quote_what_is_said(said: list[str]) -> None:
     assert len(errors) == 4
     quoted = "\n".join(page.read_text(encoding="utf-8") for page in sorted(DOCS.rglob("*.md")))
     assert [message for message in errors if message not in quoted] == []
+
+
+def test_mypy_analyses_no_library_of_an_extra_for_the_common_imports(tmp_path: Path) -> None:
+    (tmp_path / "shop.py").write_text("import effactor\n", encoding="utf-8")
+    root = DOCS.parent
+    config = f"[mypy]\nmypy_path = {root}, {root / 'interpreters'}\nfollow_imports = silent\n"
+    (tmp_path / "mypy.ini").write_text(config, encoding="utf-8")
+    command = [sys.executable, "-m", "mypy", "--verbose", "shop.py"]
+    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=True)
+    modules = re.findall(r"Metadata not found for (\S+)", done.stderr)
+    packages = {module.partition(".")[0] for module in modules} - sys.stdlib_module_names
+    required = {"effactor", "effactor_interpreters", "returns", "typing_extensions"}
+    assert packages - {"shop", "_typeshed"} == required
+    assert len(modules) < 1000

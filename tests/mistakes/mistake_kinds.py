@@ -204,7 +204,7 @@ KINDS: Final = [
          r"declare|Message\["),
     Kind("hook of another library", ast.FunctionDef, r"def on_(start|stop)p?ed", r"def on_\1",
          "on_started|on_stopped"),
-    Kind("typo in a hook", ast.FunctionDef, r"def (on_\w+|\w+_state|stop_policy)", r"def \1z",
+    Kind("typo in a hook", ast.FunctionDef, r"def (on_\w+|\w+_sta|stop_poli)\w(\w\()", r"def \1\2",
          r"\b(on_receive|on_started|on_stopped|save_state|load_state|stop_policy)\b"),
     Kind("near name of a hook", ast.FunctionDef, "def supervisor_", "def supervision_",
          "supervisor_strategy"),

@@ -5,8 +5,6 @@ from __future__ import annotations
 from collections import defaultdict, deque
 from typing import TYPE_CHECKING, Annotated, Any, NamedTuple, override
 
-import msgspec
-
 from effactor.topics._json.scalars import Undeclared
 from effactor.topics._json.shape import (
     Data,
@@ -16,6 +14,7 @@ from effactor.topics._json.shape import (
     check_kind,
     convert_at,
     kind_of,
+    msgspec,
     parse,
     serialize,
 )
@@ -247,7 +246,7 @@ class Variants(EffactorShape):
 class Constrained(WithContent):
     """Converts a type such as `Annotated[int, msgspec.Meta(gt=0)]`, checking it when reading."""
 
-    def __init__(self, content: Shape, constraints: Sequence[msgspec.Meta]) -> None:
+    def __init__(self, content: Shape, constraints: Sequence[object]) -> None:
         super().__init__(content.cls, content)
         # Type checkers reject `Annotated[...]` with arguments that are computed at run time.
         annotated: Any = Annotated

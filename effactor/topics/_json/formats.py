@@ -23,7 +23,6 @@ from typing import (
     override,
 )
 
-import msgspec
 from returns.io import IO, IOFailure, IOResult, IOSuccess
 from returns.maybe import Maybe, Nothing, Some
 from returns.result import Failure, Result, Success
@@ -39,7 +38,7 @@ from effactor.topics._json import containers, pydantic_types, records, scalars
 from effactor.topics._json.containers import Variant
 from effactor.topics._json.exact import exact_test
 from effactor.topics._json.former_fields import FormerKeySearch
-from effactor.topics._json.shape import Data, Shape, all_shapes, parse, serialize
+from effactor.topics._json.shape import Data, Shape, all_shapes, msgspec, parse, serialize
 from effactor.topics._json.unions import Union
 
 if TYPE_CHECKING:

@@ -7,8 +7,6 @@ from abc import abstractmethod
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, get_args, get_origin, get_type_hints, override
 
-import msgspec
-
 from effactor._internal.attributes import ATTRS_HASH, caches_hash
 from effactor._internal.declared import NO_DEFAULT, DeclaredField, declared_fields
 from effactor._internal.exception_parts import ExceptionParts, put_together, take_apart
@@ -18,7 +16,7 @@ from effactor.actors._method_calls import SPELLING
 from effactor.programs._type_hints import arguments_of
 from effactor.topics._json.former_fields import SPELLING_KEY, FormerKeys, JsonField
 from effactor.topics._json.scalars import Undeclared
-from effactor.topics._json.shape import Data, EffactorShape, Shape, check_kind, convert_at
+from effactor.topics._json.shape import Data, EffactorShape, Shape, check_kind, convert_at, msgspec
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection

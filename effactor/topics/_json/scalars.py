@@ -13,8 +13,6 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, get_args, override
 from uuid import UUID
 from zoneinfo import ZoneInfo
 
-import msgspec
-
 from effactor._internal.quoting import class_of, outlined, quoted
 from effactor._internal.standard_types import WRITTEN_AS_TEXT, is_sentinel, is_zone_name
 from effactor._internal.subclasses import BASES, builtin_base
@@ -22,7 +20,15 @@ from effactor.actors._addresses import INBOX_SCHEME
 from effactor.actors._ref import ActorRef
 from effactor.actors._virtual import ROOT
 from effactor.programs._type_hints import format_type
-from effactor.topics._json.shape import ALL_KINDS, Data, Shape, check_kind, kind_of, with_floats
+from effactor.topics._json.shape import (
+    ALL_KINDS,
+    Data,
+    Shape,
+    check_kind,
+    kind_of,
+    msgspec,
+    with_floats,
+)
 from effactor.topics._reasons import NO_SENTINELS
 
 if TYPE_CHECKING:

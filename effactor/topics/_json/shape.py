@@ -6,10 +6,9 @@ import json
 from abc import ABC, abstractmethod
 from decimal import Decimal
 from functools import cached_property
+from importlib import import_module
 from types import NoneType
 from typing import TYPE_CHECKING, Any, Final, TypeAlias, override
-
-import msgspec
 
 from effactor._internal.quoting import error_text
 
@@ -27,6 +26,7 @@ Data: TypeAlias = Any
 ALL_KINDS: Final = frozenset({NoneType, bool, int, float, str, list, dict})
 
 _KIND_NAMES: Final[dict[type, str]] = {NoneType: "null", list: "array", dict: "object"}
+msgspec: Final[Any] = import_module("msgspec")  # see `extra_types`
 _DECODER: Final = msgspec.json.Decoder(float_hook=Decimal)
 _ENCODER: Final = msgspec.json.Encoder(decimal_format="number")
 

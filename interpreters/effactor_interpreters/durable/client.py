@@ -44,7 +44,7 @@ from effactor_interpreters.storage.values import Values
 from effactor_interpreters.storage.values.checked_renames import checked_renames
 
 if TYPE_CHECKING:
-    from temporalio import client as temporal_client
+    from effactor._internal import extra_types as temporal_client
 else:
     temporal_client = lazy_module("temporalio.client")
 

@@ -115,12 +115,11 @@ def _public_url(pool: Any) -> str:
 
 def _pool_of(where: str, redis: object) -> Any:
     """Return the `ConnectionPool` for a URL, a client or a pool."""
-    from redis.asyncio import ConnectionPool
-
+    pool_class = import_module("redis.asyncio").ConnectionPool  # see `extra_types`
     if isinstance(redis, str):
         return _pool_of_url(where, redis)
     pool = getattr(redis, "connection_pool", redis)
-    if not isinstance(pool, ConnectionPool):
+    if not isinstance(pool, pool_class):
         raise TypeError(
             f"{where}: redis must be a URL, a redis.asyncio.Redis or its ConnectionPool, got "
             # Show only the type, because the repr may contain a password.
@@ -130,15 +129,14 @@ def _pool_of(where: str, redis: object) -> Any:
 
 
 def _pool_of_url(where: str, url: str) -> Any:
-    from redis.asyncio import ConnectionPool
-
+    pool_class = import_module("redis.asyncio").ConnectionPool  # see `extra_types`
     if not url.startswith(("redis://", "rediss://", "unix://")):
         # Show only the scheme, because the rest of the URL may contain a password.
         scheme, has_scheme, _ = url.partition("://")
         other = f", not {quoted(scheme)}" if has_scheme else ""
         raise ValueError(f"{where}: the URL must begin with redis://, rediss:// or unix://{other}")
     try:
-        pool: Any = ConnectionPool.from_url(url)  # pyright: ignore[reportUnknownMemberType]
+        pool: Any = pool_class.from_url(url)  # pyright: ignore[reportUnknownMemberType]
         if not url.startswith("unix://"):
             # Validate the database number ourselves. redis-py ignores a URL fragment, and silently
             # uses database 0 if the path is not a number. We can remove this check once redis-py's

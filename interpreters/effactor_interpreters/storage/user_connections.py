@@ -16,6 +16,7 @@ from concurrent.futures import Executor, ThreadPoolExecutor
 from contextlib import nullcontext
 from contextvars import copy_context
 from functools import lru_cache, partial
+from importlib import import_module
 from typing import (
     TYPE_CHECKING,
     Any,
@@ -24,7 +25,6 @@ from typing import (
     Protocol,
     TypeAlias,
     TypeVar,
-    cast,
     final,
     runtime_checkable,
 )
@@ -38,10 +38,6 @@ from effactor_interpreters.storage.postgres.schema import in_schema
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Generator, Mapping, Sequence
     from contextlib import AbstractContextManager
-
-    from sqlalchemy import Connection
-    from sqlalchemy.ext.asyncio import AsyncConnection, AsyncSession
-    from sqlalchemy.orm import Session
 
     from effactor_interpreters.storage.postgres.pool import AsyncpgConnection
     from effactor_interpreters.storage.transactions import Row, Transaction
@@ -118,7 +114,7 @@ def _wrap_async_connection(connection: Any) -> UserConnection | None:
     if _is_instance(connection, "sqlalchemy.ext.asyncio", "async_scoped_session"):
         connection = connection()
     if _is_instance(connection, "sqlalchemy.ext.asyncio", "AsyncSession", "AsyncConnection"):
-        return OfSqlAlchemy(cast("AsyncSession | AsyncConnection", connection).run_sync)
+        return OfSqlAlchemy(connection.run_sync)
     return None
 
 
@@ -261,10 +257,9 @@ class OfSqlAlchemy:
         return outcome
 
 
-def _in_sqlalchemy(queries: Generator[_Query, Sequence[Row], A], given: Session | Connection) -> A:
-    from sqlalchemy import Connection, text
-
-    connection = given if isinstance(given, Connection) else given.connection()
+def _in_sqlalchemy(queries: Generator[_Query, Sequence[Row], A], given: Any) -> A:
+    sqlalchemy = import_module("sqlalchemy")  # see `extra_types`
+    connection = given if isinstance(given, sqlalchemy.Connection) else given.connection()
     _check_postgres(connection.dialect.name)
     if getattr(connection.connection.dbapi_connection, "autocommit", False):
         raise ValueError(
@@ -277,8 +272,10 @@ def _in_sqlalchemy(queries: Generator[_Query, Sequence[Row], A], given: Session 
         # `:p1::float8`. The parentheses can be removed if SQLAlchemy's `_bind_params_regex` allows
         # a cast after a parameter:
         # https://github.com/sqlalchemy/sqlalchemy/blob/rel_2_1_10/lib/sqlalchemy/sql/elements.py
-        result = connection.execute(text(_PARAMETER.sub(r"(:p\1)", query.sql)), query.values)
-        return result.all() if result.returns_rows else []
+        statement = sqlalchemy.text(_PARAMETER.sub(r"(:p\1)", query.sql))
+        result = connection.execute(statement, query.values)
+        rows: Sequence[Row] = result.all() if result.returns_rows else []
+        return rows
 
     with connection.begin_nested():
         return _run(queries, fetch)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from importlib import import_module
 from importlib.util import find_spec
 from typing import Final, final, override
 
@@ -48,10 +49,10 @@ class RunHistory:
         """Return HTML for a notebook. Without Jinja2, return None, so that it shows the repr."""
         if find_spec("jinja2") is None:
             return None
-        from effactor_interpreters.durable.pages.rendering import render, style_sheet
-
+        pages = import_module("effactor_interpreters.durable.pages.rendering")  # see `extra_types`
         view = self._view
-        return render("notebook", has_server=False, view=view, now=view.now, style=style_sheet())
+        style = pages.style_sheet()
+        return str(pages.render("notebook", has_server=False, view=view, now=view.now, style=style))
 
 
 def _line_of(row: TimelineRow) -> str:

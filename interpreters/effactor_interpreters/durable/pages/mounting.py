@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
+from importlib import import_module
 from typing import Any, Literal
 
 from effactor._internal.arguments import check_type, import_optional
@@ -54,7 +55,9 @@ def ui(
         pass
     import_optional("ui", "starlette", "starlette", "ui")
     import_optional("ui", "jinja2", "jinja2", "ui")
-    from effactor_interpreters.durable.pages.app import RunsApp
-    from effactor_interpreters.durable.pages.site import Site
-
-    return RunsApp(Site(durable, engine, allow, redact)).asgi
+    site = import_module("effactor_interpreters.durable.pages.site")  # see `extra_types`
+    app = import_module("effactor_interpreters.durable.pages.app")
+    asgi: Callable[..., Awaitable[None]] = app.RunsApp(
+        site.Site(durable, engine, allow, redact)
+    ).asgi
+    return asgi

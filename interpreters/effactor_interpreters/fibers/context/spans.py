@@ -8,6 +8,7 @@ and never reset it with a token, because a span may start in one context and end
 from __future__ import annotations
 
 from contextvars import Context
+from importlib import import_module
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Self, TypeAlias, final
 
 from effactor._internal.arguments import import_optional
@@ -20,7 +21,7 @@ from effactor_interpreters.fibers.outcomes import DEFECT, FAILURE, INTERRUPT, SU
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from opentelemetry.trace import Link, TracerProvider
+    from effactor._internal.extra_types import TracerProvider
 
 SpanAttributes: TypeAlias = dict[str, str | int]
 
@@ -32,7 +33,7 @@ _NEXT_SPAN: Final = "effactor.next_span"
 class _NextSpan(NamedTuple):
     """Links and attributes for the next span started in a context, but not for its children."""
 
-    links: list[Link]
+    links: list[object]
     attributes: SpanAttributes
 
 
@@ -53,9 +54,8 @@ class Tracer:
     """Bundles an OpenTelemetry tracer with the lazily imported modules and context variable."""
 
     def __init__(self, provider: TracerProvider | None, messaging_system: str = "effactor") -> None:
-        import_optional("trace_messages", "opentelemetry.trace", "OpenTelemetry", "otel")
-        from opentelemetry import context, propagate, trace
-
+        trace = import_optional("trace_messages", "opentelemetry.trace", "OpenTelemetry", "otel")
+        context = import_module("opentelemetry.context")  # see `extra_types`
         self.api: Final[Any] = trace
         self.spans: Final[Any] = trace.get_tracer("effactor", tracer_provider=provider)
         self.empty_context: Final[Any] = context.Context()
@@ -63,7 +63,7 @@ class Tracer:
         # it. This trick can be removed when OpenTelemetry exposes the variable.
         # https://github.com/open-telemetry/opentelemetry-python/blob/v1.46.2/opentelemetry-api/src/opentelemetry/context/contextvars_context.py
         self.variable: Final[Any] = Context().run(context.attach, self.empty_context).var
-        self.propagate: Final[Any] = propagate
+        self.propagate: Final[Any] = import_module("opentelemetry.propagate")
         # The broker's name, for the span attribute `messaging.system`.
         self.messaging_system: Final = messaging_system
 

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, TypeVar, cast
 from effactor._internal.lazy_annotations import signature
 from effactor._internal.quoting import quoted
 from effactor.actors._checks import check_spawn
+from effactor.actors._class_mistakes import refuse_shared_containers
 from effactor.actors._errors import ActorStopped, NameTaken
 from effactor.actors._mailbox_order_and_overflow import FifoInbox
 from effactor.actors._pool import Pool, PoolFront
@@ -154,6 +155,8 @@ def create(
         # A `PlainCell` is enough unless someone is tracing messages or listening to events. Check
         # that only now, because the actor's constructor may have added a listener.
         if not (system.traced or system.observed):
+            if containers := factory.__effactor_behavior__.containers:
+                refuse_shared_containers(actor, containers)
             name = name or _generated_name(system, parent, factory, factory)
             return _register_cell(PlainCell(system, actor, parent, f"{prefix}/{name}", variables))
     else:
@@ -177,6 +180,8 @@ def create(
     path = f"{prefix}/{name}"
 
     behavior = kind.__effactor_behavior__
+    if behavior.containers and not behavior.has_started:  # otherwise `start` checks them
+        refuse_shared_containers(actor, behavior.containers)
     cell: ActorCell
     if pool is not None:
         cell = pool.new_worker(actor, path, variables)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from importlib import import_module
 from typing import TYPE_CHECKING
 
 from effactor._internal.arguments import check_type
@@ -13,8 +14,8 @@ from effactor_interpreters.runtime.system.event_stream import EventListener
 from effactor_interpreters.runtime.topics.system_topics import Topics
 
 if TYPE_CHECKING:
-    from opentelemetry import metrics as otel_metrics
-    from opentelemetry import trace as otel_trace
+    from effactor._internal import extra_types as otel_metrics
+    from effactor._internal import extra_types as otel_trace
 else:
     otel_metrics = lazy_module("opentelemetry.metrics")
     otel_trace = lazy_module("opentelemetry.trace")
@@ -56,9 +57,8 @@ def trace_messages(
     topics = inner.parts.get(Topics)
     tracer = Tracer(tracer_provider, topics.messaging_system)
     check_on_loop(inner, "trace_messages")
-    from effactor_interpreters.runtime.system.metrics import Metrics  # needs OpenTelemetry
-
-    metrics = Metrics(inner, meter_provider)
+    module = import_module("effactor_interpreters.runtime.system.metrics")  # see `extra_types`
+    metrics = module.Metrics(inner, meter_provider)
     inner.trace_with(tracer)
     subscriptions = topics.subscriptions
     # Pass the tracer to a broker that is already connected. A later broker gets it on connecting.
