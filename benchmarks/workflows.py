@@ -94,9 +94,9 @@ Function = Callable[[int], Awaitable[int]]
 
 @program
 def saga(ref: ActorRef[int], call: Function) -> Do[int, Any]:
-    first = yield from free_ask(ref, 1, timeout=TIMEOUT)
-    second = yield from free_ask(ref, 2).timeout(TIMEOUT).retry(recurs(ATTEMPTS - 1))
-    rest = yield from gather([free_ask(ref, 3), free_call(call, 4)])
+    first: int = yield from free_ask(ref, 1, timeout=TIMEOUT)
+    second: int = yield from free_ask(ref, 2).timeout(TIMEOUT).retry(recurs(ATTEMPTS - 1))
+    rest: list[int] = yield from gather([free_ask(ref, 3), free_call(call, 4)])
     return first + second + sum(rest)
 
 
