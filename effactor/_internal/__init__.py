@@ -27,7 +27,7 @@
 * `extra_types`: what type checkers see in place of the classes of extras
 * `lazy_imports`: reads the variables of a module that has `lazy import` statements
 * `lazy_annotations`: signatures and annotations with names that exist only for type checkers
-* `source_files`: reads the source of a user's module
+* `reader`: reads the source and the bytecode of users' functions
 * `defaults`: the five calls that load a default interpreter when the user has not chosen one
 
 Does not belong here: code that only one package uses, or that imports another package of effactor.

@@ -19,6 +19,7 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Any, Final, Never
 
 from effactor._internal.quoting import outlined, quoted
+from effactor._internal.reader.bytecode import codes_in
 from effactor.actors._generators import as_list, as_stream, refusing_generators, streams
 from effactor.actors._handler import topics_of
 from effactor.actors._spawn_options import DEFAULT
@@ -70,15 +71,8 @@ def _names(value: Any) -> Iterator[set[str]]:
         for inspected in (function, guard):
             code = getattr(inspected, "__code__", None)
             if isinstance(code, types.CodeType):
-                yield set(_names_in(code))
+                yield {name for each in codes_in(code) for name in each.co_names}
         function = getattr(function, "__wrapped__", None)
-
-
-def _names_in(code: types.CodeType) -> Iterator[str]:
-    yield from code.co_names
-    for constant in code.co_consts:
-        if isinstance(constant, types.CodeType):
-            yield from _names_in(constant)
 
 
 class NoGuardHolds(Exception):

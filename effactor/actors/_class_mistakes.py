@@ -23,6 +23,7 @@ from typing import Annotated, Any, ClassVar, Final, TypeAliasType, get_args, get
 from effactor._internal.attributes import members_of
 from effactor._internal.lazy_annotations import annotations_of, signature
 from effactor._internal.module_names import is_effactor_module
+from effactor._internal.reader.bytecode import codes_in
 from effactor.actors._handler import handler_mark_of
 from effactor.actors._methods import function_of
 from effactor.programs._structure import defined_at
@@ -114,11 +115,8 @@ def _code_of(member: Any) -> Iterator[CodeType]:
     """Yield the code of a method or property, and of the functions that it defines."""
     function: Any = member.fget if isinstance(member, property) else function_of(member)
     code = getattr(inspect.unwrap(function), "__code__", None)
-    pending = [code] if isinstance(code, CodeType) else []
-    while pending:
-        code = pending.pop()
-        yield code
-        pending += [each for each in code.co_consts if isinstance(each, CodeType)]
+    if isinstance(code, CodeType):
+        yield from codes_in(code)
 
 
 # ---------------------------------------------------------------- shared containers

@@ -7,7 +7,6 @@ decorator only serves to refuse a class earlier.
 
 from __future__ import annotations
 
-import ast
 import inspect
 from collections.abc import AsyncGenerator, Callable
 from contextlib import aclosing
@@ -15,7 +14,7 @@ from functools import wraps
 from types import GeneratorType
 from typing import Any, TypeAlias, TypeGuard
 
-from effactor.actors._decorators import read_wrapper
+from effactor._internal.reader.decorators import returns_result_unchanged
 from effactor.programs._structure import function_name
 
 _Handler: TypeAlias = Callable[[Any, Any], Any]
@@ -98,37 +97,7 @@ def returns_generator(function: Any) -> bool:
     if not inspect.isgeneratorfunction(inspect.unwrap(function, stop=inspect.isgeneratorfunction)):
         return False
     while not inspect.isgeneratorfunction(function):
-        if not _returns_result_unchanged(function):
+        if not returns_result_unchanged(function):
             return False
         function = function.__wrapped__
     return True
-
-
-def _returns_result_unchanged(wrapper: object) -> bool:
-    """Return whether each `return` of a decorator's *wrapper* has the wrapped function's result."""
-    source = read_wrapper(wrapper)
-    if source is None:
-        return False
-    nodes = list(ast.walk(source.tree))
-
-    def is_result(expression: ast.expr | None) -> bool:
-        match expression:
-            case ast.Call():
-                return source.calls_wrapped(expression)
-            case ast.Name(variable):
-                return is_result(_only_call_assigned_to(variable, nodes))
-            case _:
-                return False
-
-    returned = [node.value for node in nodes if isinstance(node, ast.Return)]
-    return bool(returned) and all(map(is_result, returned))
-
-
-def _only_call_assigned_to(variable: str, nodes: list[ast.AST]) -> ast.Call | None:
-    """Return the call in `variable = call(...)`, unless the variable is also set elsewhere."""
-    uses = [node for node in nodes if isinstance(node, ast.Name) and node.id == variable]
-    targets = [node for node in uses if isinstance(node.ctx, ast.Store)]
-    for node in nodes:
-        if isinstance(node, ast.Assign) and node.targets == targets:
-            return node.value if isinstance(node.value, ast.Call) else None
-    return None

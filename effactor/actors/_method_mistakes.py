@@ -23,9 +23,9 @@ from types import FrameType
 from typing import Any, Final, NamedTuple
 
 from effactor._internal.lazy_imports import resolving
+from effactor._internal.reader.functions import users_function
 from effactor.actors._message import reply_type_of
 from effactor.actors._methods import message_classes, name_of_message
-from effactor.programs._forgotten import source_of
 from effactor.programs._structure import is_program_function
 
 _TIMERS: Final = frozenset({"schedule_once", "every"})
@@ -51,16 +51,18 @@ class _SentCall(NamedTuple):
 
 def warn_of_calls_as_messages(definition: object, owner: type[object]) -> None:
     """Warn of each line of a method of *owner* that runs a method where it should send one."""
-    source = source_of(definition)
-    if source is None or not source.tree.args.args:
+    function = users_function(definition)
+    if function is None or (tree := function.parse()) is None or not tree.args.args:
         return
-    self_name = source.tree.args.args[0].arg
-    for call in _sent_calls(source.tree):
+    self_name = tree.args.args[0].arg
+    for call in _sent_calls(tree):
         mistake = _mistake_in(call, owner, self_name)
         if mistake is not None:
             sent = f"{call.receiver}.{call.method}(...)"
-            text = f"{source.tree.name} passes {sent} to {call.send}, {mistake}"
-            warnings.warn_explicit(text, RuntimeWarning, source.file, source.line_of(call.node))
+            text = f"{tree.name} passes {sent} to {call.send}, {mistake}"
+            warnings.warn_explicit(
+                text, RuntimeWarning, function.code.co_filename, call.node.lineno
+            )
 
 
 def _mistake_in(call: _SentCall, owner: type[object], self_name: str) -> str | None:

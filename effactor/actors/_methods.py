@@ -43,10 +43,10 @@ from typing import (
 
 from effactor._internal.lazy_annotations import signature
 from effactor._internal.quoting import quoted
+from effactor._internal.reader.decorators import supplied_arguments
 from effactor._internal.type_aliases import unaliased
 from effactor._internal.typevars import E1, E2, E3, E, R
 from effactor.actors._annotations import annotated_reply, evaluate
-from effactor.actors._decorators import supplied_arguments
 from effactor.actors._generators import returns_generator
 from effactor.actors._handler import handler_mark_of
 from effactor.actors._message import Message, declaration_of

@@ -19,33 +19,28 @@ from __future__ import annotations
 import ast
 import builtins
 import re
-import warnings
 from collections import deque
-from contextlib import nullcontext
 from enum import EnumType
 from functools import cache, cached_property
 from inspect import CO_GENERATOR, getattr_static
-from opcode import opmap
 from os.path import basename
 from types import CodeType, FunctionType, ModuleType
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
+from typing import TYPE_CHECKING, Any, Final, final
 
-from effactor._internal.lazy_imports import resolving
 from effactor._internal.module_names import is_effactor_module
 from effactor._internal.quoting import class_of
-from effactor._internal.source_files import lines_of
+from effactor._internal.reader.bytecode import has_instruction
+from effactor._internal.reader.functions import UNKNOWN, Function, attribute_of, users_function
 from effactor.programs._program import Program
 from effactor.programs._structure import is_program_function
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-_UNKNOWN: Final = object()
 _METHODS_OF_REFS: Final = frozenset({"free_ask", "free_tell", "free_stop", "free_join"})
 _BLOCKS: Final = ("body", "orelse", "handlers", "finalbody", "cases")
 _DEFINITIONS: Final = (ast.FunctionDef, ast.AsyncFunctionDef, ast.ClassDef)
 _COLLECTIONS: Final = (list, tuple, set, frozenset, dict, deque)
-_MAX_DECORATORS: Final = 20
 
 # The functions that have passed. A method with `@program` is checked twice, because only its class
 # knows its other methods. The key has the file, because equal code may come from different files.
@@ -93,92 +88,28 @@ def refuse_forgotten_steps(definition: object, owner: type | None = None) -> Non
         definition: The function, which may be decorated. Any other value is ignored.
         owner: The class of `self`, if the function is a method.
     """
-    function = _undecorated(definition)
-    if function is None or is_effactor_module(str(function.__module__)):
+    function = users_function(definition)
+    if function is None:
         return
-    code = function.__code__
+    code = function.code
     file = code.co_filename
     if (file, code, owner is None) in _checked:
         return
-    lines = lines_of(file, function.__globals__)
-    tree = _parse(code, lines)
+    tree = function.parse()
     if tree is not None:
-        _refuse_first_mistake(_Body(function, owner, tree, lines), code)
+        _refuse_first_mistake(_Body(function, owner, tree), code)
     _checked.add((file, code, owner is None))
 
 
 def _refuse_first_mistake(body: _Body, code: CodeType) -> None:
-    offset = _offset_of_lines(code)
     # Only a do-block can be the code of a durable run.
     upgrade = f"; {UNFINISHED_RUNS}" if code.co_flags & CO_GENERATOR else ""
     if programs := body.unrun_programs():
-        line = offset + programs[0].lineno
+        line = programs[0].lineno
         raise unrun_program(code.co_name, code.co_filename, line, advice_for(code) + upgrade)
     if methods := body.unsent_messages():
-        line = offset + methods[0].lineno
+        line = methods[0].lineno
         raise unsent_message(code.co_name, code.co_filename, line, ast.unparse(methods[0]), upgrade)
-
-
-class Source(NamedTuple):
-    """The syntax tree of a function, and where that function stands."""
-
-    tree: ast.FunctionDef | ast.AsyncFunctionDef
-    file: str
-    offset_of_lines: int
-
-    def line_of(self, node: ast.expr) -> int:
-        return self.offset_of_lines + node.lineno
-
-
-def source_of(definition: object) -> Source | None:
-    """Parse a user's function, which may be decorated. Return None if it has no source."""
-    function = _undecorated(definition)
-    if function is None or is_effactor_module(str(function.__module__)):
-        return None
-    code = function.__code__
-    tree = _parse(code, lines_of(code.co_filename, function.__globals__))
-    return None if tree is None else Source(tree, code.co_filename, _offset_of_lines(code))
-
-
-def _undecorated(function: object) -> FunctionType | None:
-    for _ in range(_MAX_DECORATORS):
-        if type(function) is not FunctionType:
-            break
-        if "__wrapped__" not in vars(function):
-            return function
-        function = vars(function)["__wrapped__"]
-    return None
-
-
-def _parse(code: CodeType, lines: list[str]) -> ast.FunctionDef | ast.AsyncFunctionDef | None:
-    """Return the definition of *code* in the *lines* of its file, or None if it is not there.
-
-    `inspect.getsource` finds the end with a tokenizer, and the bytecode tells it sooner.
-    """
-    end = max((last or 0 for _, last, _, _ in code.co_positions()), default=0)
-    if not 0 < code.co_firstlineno <= end <= len(lines):
-        return None
-    first = lines[code.co_firstlineno - 1]
-    margin = len(first) - len(first.lstrip())
-    # A closing bracket has no bytecode.
-    while end < len(lines) and lines[end][: margin + 1].isspace():
-        end += 1
-    source = ("if True:\n" if margin else "\n") + "".join(lines[code.co_firstlineno - 1 : end])
-    try:
-        # The compiler has already warned of each invalid escape sequence.
-        with warnings.catch_warnings(action="ignore") if "\\" in source else nullcontext():
-            module = ast.parse(source)
-    except SyntaxError, ValueError, RecursionError:
-        return None
-    for node in ast.walk(module):
-        if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef):
-            return node if node.name == code.co_name else None
-    return None
-
-
-def _offset_of_lines(code: CodeType) -> int:
-    """Return what to add to a line number of the tree, in which the definition is on line 2."""
-    return code.co_firstlineno - 2
 
 
 def _is_builder(function: object) -> bool:
@@ -199,7 +130,7 @@ def _is_plain_value(value: Any) -> bool:
     kind = class_of(value)
     if kind in {tuple, frozenset}:
         return all(map(_is_plain_value, value))
-    return value is not _UNKNOWN and not issubclass(kind, (Program, *_COLLECTIONS))
+    return value is not UNKNOWN and not issubclass(kind, (Program, *_COLLECTIONS))
 
 
 @final
@@ -208,16 +139,15 @@ class _Body:
 
     def __init__(
         self,
-        function: FunctionType,
+        function: Function,
         owner: type | None,
         tree: ast.FunctionDef | ast.AsyncFunctionDef,
-        lines_of_file: list[str],
     ) -> None:
         self._function = function
         self._owner = owner
         self._tree = tree
-        self._lines_of_file = lines_of_file
-        code = function.__code__
+        self._lines_of_file = function.lines()
+        code = function.code
         self._variables = {*code.co_varnames, *code.co_cellvars}
         # Visiting each expression would slow down the check of a long function.
         self._statements: list[ast.AST] = list(tree.body)
@@ -268,7 +198,7 @@ class _Body:
             # A class gets its name only after it has been checked.
             if self._owner is not None and name == self._owner.__name__:
                 actor = self._owner
-            elif actor is _UNKNOWN and name not in self._function.__code__.co_freevars:
+            elif actor is UNKNOWN and name not in self._function.code.co_freevars:
                 return self._is_actor_method_further_down(name, method.attr)
         if not issubclass(type(actor), type):
             return False
@@ -287,7 +217,7 @@ class _Body:
 
     def _is_used(self, name: str) -> bool:
         """Return whether a variable may be read for more than a comparison with a plain value."""
-        code = self._function.__code__
+        code = self._function.code
         is_private_to_body = name in code.co_varnames and name not in code.co_cellvars
         if name.startswith("_") or not is_private_to_body or "locals" in code.co_names:
             return True
@@ -304,14 +234,11 @@ class _Body:
 
     def _nodes_that_mention(self, name: str) -> Iterator[ast.AST]:
         """Walk the tree from the top, and skip the statements whose lines lack *name*."""
-        offset = _offset_of_lines(self._function.__code__)
         nodes: list[ast.AST] = list(self._tree.body)
         for node in nodes:
             if isinstance(node, ast.stmt) and not isinstance(node, _DEFINITIONS):
                 end = node.end_lineno or node.lineno
-                if name not in "".join(
-                    self._lines_of_file[offset + node.lineno - 1 : offset + end]
-                ):
+                if name not in "".join(self._lines_of_file[node.lineno - 1 : end]):
                     continue
             yield node
             nodes += ast.iter_child_nodes(node)
@@ -347,7 +274,7 @@ class _Body:
                 return all(map(self._is_plain, items))
             case ast.Call(callee):
                 made = self._value_of(callee)
-                if made is _UNKNOWN and isinstance(callee, ast.Name):
+                if made is UNKNOWN and isinstance(callee, ast.Name):
                     return callee.id in {"len", "int", "float", "str", "bool"} - self._variables
                 return type(made) is type and not issubclass(made, (Program, *_COLLECTIONS))
             case ast.Attribute(parent) if issubclass(type(self._value_of(parent)), EnumType):
@@ -386,7 +313,7 @@ class _Body:
         while isinstance(node, ast.Call):
             callee = node.func
             function = self._value_of(callee)
-            if function is not _UNKNOWN:
+            if function is not UNKNOWN:
                 return _is_builder(function)
             if isinstance(callee, ast.Name):
                 return self._is_workflow_further_down(callee.id)
@@ -404,10 +331,10 @@ class _Body:
         function = self._value_of(node.func) if isinstance(node, ast.Call) else None
         if type(function) is not FunctionType or not function.__code__.co_flags & CO_GENERATOR:
             return False
-        return opmap["SEND"] in function.__code__.co_code[::2]  # an instruction has two bytes
+        return has_instruction(function.__code__, "SEND")
 
     def _is_workflow_further_down(self, name: str) -> bool:
-        is_inner = name in self._variables or name in self._function.__code__.co_freevars
+        is_inner = name in self._variables or name in self._function.code.co_freevars
         if is_inner or name in vars(builtins):
             return False
         before, found, _ = self._text_of_file.partition(f"\n@program\ndef {name}(")
@@ -419,28 +346,18 @@ class _Body:
         return "".join(self._lines_of_file)
 
     def _value_of(self, node: ast.expr) -> object:
-        """Return the value of a name, or of an attribute of a module or `self`, or `_UNKNOWN`."""
+        """Return the value of a name, or of an attribute of a module or `self`, or `UNKNOWN`."""
         match node:
             case ast.Name(name) if name not in self._variables:
-                return self._outer_value(name)
+                return self._function.outer_value(name)
             case ast.Attribute(ast.Name("self"), name) if self._owner is not None:
-                return getattr_static(self._owner, name, _UNKNOWN)
+                return attribute_of(self._owner, name)
             case ast.Attribute(parent, name):
                 module = self._value_of(parent)
                 if type(module) is not ModuleType:
-                    return _UNKNOWN
+                    return UNKNOWN
                 if is_effactor_module(module.__name__):  # it imports its names on first use
-                    return getattr(module, name, _UNKNOWN)
-                return resolving(vars(module)).get(name, _UNKNOWN)
+                    return getattr(module, name, UNKNOWN)
+                return attribute_of(module, name)
             case _:
-                return _UNKNOWN
-
-    def _outer_value(self, name: str) -> object:
-        function = self._function
-        cells = dict(zip(function.__code__.co_freevars, function.__closure__ or (), strict=True))
-        if name not in cells:
-            return resolving(function.__globals__).get(name, _UNKNOWN)
-        try:
-            return cells[name].cell_contents
-        except ValueError:  # the variable has no value yet
-            return _UNKNOWN
+                return UNKNOWN

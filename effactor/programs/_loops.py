@@ -11,22 +11,26 @@ Invariant: we run no code of the user, not even a property.
 
 from __future__ import annotations
 
-import dis
 from contextlib import suppress
 from functools import lru_cache, partial
-from inspect import getattr_static
 from itertools import pairwise
-from types import FunctionType, MemberDescriptorType, MethodType, ModuleType
+from types import FunctionType, MemberDescriptorType, MethodType
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from effactor._internal.lazy_imports import resolving
+from effactor._internal.reader.bytecode import (
+    Instruction,
+    instructions_of,
+    variables_assigned,
+    variables_read,
+)
+from effactor._internal.reader.functions import UNKNOWN, Function, attribute_of
 from effactor.programs._structure import function_behind
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
     from types import CodeType
 
-_PREFIXES: Final = frozenset({"EXTENDED_ARG", "PUSH_NULL"})
 _LOOPS: Final = frozenset({"GET_ITER", "GET_AITER"})
 # These read all of their first argument. `zip` and `islice` may take only a few items.
 _READERS: Final = frozenset(
@@ -83,10 +87,7 @@ def _variables_of(
         args = (receiver.__self__ if isinstance(receiver, MethodType) else receiver, *args)
     code = function.__code__
     variables = dict(zip(code.co_varnames[: code.co_argcount], args, strict=False), **kwargs)
-    for name, cell in zip(code.co_freevars, function.__closure__ or (), strict=True):
-        with suppress(ValueError):  # the variable has no value yet
-            variables[name] = cell.cell_contents
-    return variables
+    return {**variables, **Function.of(function).free_variables}
 
 
 def _item_of(value: Any, key: object) -> object:
@@ -97,24 +98,22 @@ def _item_of(value: Any, key: object) -> object:
 
 
 def _attribute_of(value: object, name: str) -> object:
-    if type(value) is ModuleType:
-        return resolving(vars(value)).get(str(name))
-    found: object = getattr_static(value, name, None)
+    found = attribute_of(value, name)
+    if found is UNKNOWN:
+        return None
     return getattr(value, name, None) if type(found) in _FIELDS else found
 
 
 @lru_cache(maxsize=1024)
 def _loops_in(code: CodeType) -> tuple[_Loop, ...]:
-    instructions = [each for each in dis.get_instructions(code) if each.opname not in _PREFIXES]
+    instructions = instructions_of(code, "PUSH_NULL")
     loops: list[_Loop] = []
     for index, first in enumerate(instructions):
-        if first.opname not in {"LOAD_GLOBAL", "LOAD_DEREF"} and "LOAD_FAST" not in first.opname:
+        if not (names := variables_read(first)):
             continue
         parts, end = _parts_from(instructions, index + 1)
         if _reads_all(instructions[index - 1], instructions[end]):
-            # One instruction can name two variables, and loads the last.
-            name: str = first.argval if isinstance(first.argval, str) else first.argval[-1]
-            loops.append(_Loop(name, first.opname == "LOAD_GLOBAL", parts))
+            loops.append(_Loop(names[-1], first.opname == "LOAD_GLOBAL", parts))
     variables, parts_assigned = _assigned_in(instructions)
     return tuple(
         loop
@@ -123,31 +122,27 @@ def _loops_in(code: CodeType) -> tuple[_Loop, ...]:
     )
 
 
-def _reads_all(before: dis.Instruction, after: dis.Instruction) -> bool:
+def _reads_all(before: Instruction, after: Instruction) -> bool:
     """Return whether the instructions around an expression read all items of its value."""
     if before.opname in {"LOAD_GLOBAL", "LOAD_ATTR"} and before.argval in _READERS:
         return True
     return after.opname in _LOOPS or after.argval == "fetchall"
 
 
-def _assigned_in(instructions: list[dis.Instruction]) -> tuple[set[str], set[_Part]]:
+def _assigned_in(instructions: list[Instruction]) -> tuple[set[str], set[_Part]]:
     """Return the variables, and the attributes and constant keys, that get a new value."""
     variables: set[str] = set()
     parts: set[_Part] = set()
     for before, instruction in pairwise(instructions):
-        name = instruction.argval
         if instruction.opname == "STORE_ATTR":
-            parts.add(_Part(name, is_key=False))
+            parts.add(_Part(instruction.argval, is_key=False))
         elif instruction.opname == "STORE_SUBSCR" and before.opname in _CONSTANTS:
             parts.add(_Part(before.argval, is_key=True))
-        elif instruction.opname == "STORE_FAST_STORE_FAST":
-            variables.update(name)
-        elif instruction.opname.startswith(("STORE_FAST", "STORE_DEREF", "STORE_GLOBAL")):
-            variables.add(name if isinstance(name, str) else name[0])
+        variables.update(variables_assigned(instruction))
     return variables, parts
 
 
-def _parts_from(instructions: list[dis.Instruction], index: int) -> tuple[tuple[_Part, ...], int]:
+def _parts_from(instructions: list[Instruction], index: int) -> tuple[tuple[_Part, ...], int]:
     """Return the attributes and keys that begin at *index*, and the index after them."""
     parts: list[_Part] = []
     while True:
@@ -162,5 +157,5 @@ def _parts_from(instructions: list[dis.Instruction], index: int) -> tuple[tuple[
             return tuple(parts), index
 
 
-def _is_subscript(instruction: dis.Instruction) -> bool:
+def _is_subscript(instruction: Instruction) -> bool:
     return instruction.opname == "BINARY_OP" and instruction.argrepr == "[]"

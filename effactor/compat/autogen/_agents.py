@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable, Coroutine, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, replace
-from dis import opmap
 from inspect import isawaitable, iscoroutinefunction, unwrap
 from typing import (
     TYPE_CHECKING,
@@ -26,6 +25,7 @@ from typing import (
 from effactor._internal.lazy import lazy_module
 from effactor._internal.predicates import holds
 from effactor._internal.quoting import quoted
+from effactor._internal.reader.bytecode import has_instruction
 from effactor.actors._annotations import annotated_types, message_parameter
 from effactor.actors._errors import Unhandled
 from effactor.compat.autogen._contexts import (
@@ -56,7 +56,6 @@ A = TypeVar("A", bound="type[RoutedAgent]")
 Subscriptions = Iterable[Subscription]
 Match = Callable[[Any, MessageContext], bool]
 
-_SEND: Final = opmap["SEND"]
 """The opcode that every `await`, `async with` and `async for` compiles to."""
 
 _MARK: Final = "__effactor_engine_handler__"
@@ -148,8 +147,7 @@ def never_waits(method: object) -> bool:
     code = getattr(method, "__code__", None)
     if code is None or not iscoroutinefunction(method):
         return False
-    opcodes = code.co_code[::2]  # each instruction has two bytes: its opcode and its argument
-    return _SEND not in opcodes
+    return not has_instruction(code, "SEND")
 
 
 def handlers_of(cls: type[Any]) -> dict[type[Any], tuple[AgentHandler, ...]]:

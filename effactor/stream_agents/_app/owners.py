@@ -10,28 +10,26 @@ We read bytecode and no source, so an app has the same owners if only its .pyc f
 
 from __future__ import annotations
 
-import dis
 import inspect
 import re
 import sys
 from contextlib import suppress
 from functools import partial
-from types import CodeType, FunctionType, MemberDescriptorType, MethodType, ModuleType
+from types import FunctionType, MemberDescriptorType, MethodType, ModuleType
 from typing import TYPE_CHECKING, Any, Final, final
 
-from effactor._internal.lazy_imports import resolving
+from effactor._internal.reader.bytecode import Read, reads_in
+from effactor._internal.reader.functions import UNKNOWN, Function, attribute_of
 from effactor.stream_agents._tables.table import BaseTable
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Mapping, Sequence
+    from collections.abc import Iterable, Sequence
 
     from effactor.stream_agents._app.agents import StreamAgent
     from effactor.stream_agents._tables.stores import TableDefinition
 
-_LOADS_OF_VARIABLES: Final = ("LOAD_GLOBAL", "LOAD_DEREF", "LOAD_FAST", "LOAD_NAME")
 # Longer lists, tuples and dicts are assumed to hold plain data, and are not searched for tables.
 _MAX_SEARCHED_ITEMS: Final = 100
-_UNKNOWN: Final = object()
 
 
 def find_owners(
@@ -102,7 +100,7 @@ class _Search:
         # Use `type()`, because `isinstance` reads `__class__`, which can run code in a proxy
         # object.
         cls: type[Any] = type(value)  # pyright: ignore[reportUnknownVariableType]
-        bound = value.__self__ if cls is MethodType else _UNKNOWN
+        bound = value.__self__ if cls is MethodType else UNKNOWN
         target = value.__func__ if cls is MethodType else value
         if (id(target), id(bound)) in self._seen:
             return
@@ -126,8 +124,8 @@ class _Search:
             return
         self._pending += function.__defaults__ or ()
         self._pending += (function.__kwdefaults__ or {}).values()
-        variables = _variables_of(function, bound)
-        self._pending += (_resolve(variables, names) for names in _dotted_names(function.__code__))
+        read = Function.of(function)
+        self._pending += (_resolve(read, bound, each) for each in reads_in(read.code))
 
     def _is_user_code(self, function: FunctionType) -> bool:
         """Return whether *function* is the user's code. Library code is not searched for tables."""
@@ -144,54 +142,23 @@ def _package_of(function: object) -> str:
     return module.partition(".")[0]
 
 
-def _variables_of(function: FunctionType, bound: object) -> Mapping[str, object]:
-    """Return the variables whose values are known without calling *function*.
+def _resolve(function: Function, bound: object, read: Read) -> object:
+    """Look up a dotted name, but stop at the first table: `table.get` resolves to `table`.
 
-    These are its globals, its closure variables and, for a method, `self` (which is *bound*).
+    Of the local variables, only the `self` of a method is known, which is *bound*.
     """
-    code = function.__code__
-    variables: dict[str, object] = dict.fromkeys((*code.co_varnames, *code.co_cellvars), _UNKNOWN)
-    for name, cell in zip(code.co_freevars, function.__closure__ or (), strict=True):
-        variables[name] = _UNKNOWN
-        with suppress(ValueError):  # raised if the closure variable is not assigned yet
-            variables[name] = cell.cell_contents
-    if code.co_argcount:
-        variables[code.co_varnames[0]] = bound
-    return resolving(function.__globals__ | variables)
-
-
-def _dotted_names(code: CodeType) -> Iterator[list[str]]:
-    """Yield each dotted name that *code* or its nested functions read: `a.b` as ["a", "b"]."""
-    names: list[str] = []
-    for instruction in dis.get_instructions(code):
-        operation = instruction.opname
-        if operation == "EXTENDED_ARG":
-            continue
-        if names and operation == "LOAD_ATTR":
-            names.append(instruction.argval)
-            continue
-        if names:
-            yield names
-            names = []
-        if any(load in operation for load in _LOADS_OF_VARIABLES):
-            # Since Python 3.13, a single instruction can load two variables.
-            loaded: Any = instruction.argval
-            *earlier, last = [loaded] if isinstance(loaded, str) else loaded
-            yield from ([name] for name in earlier)
-            names = [last]
-    for constant in code.co_consts:
-        if isinstance(constant, CodeType):
-            yield from _dotted_names(constant)
-
-
-def _resolve(variables: Mapping[str, object], names: list[str]) -> object:
-    """Look up a dotted name, but stop at the first table: `table.get` resolves to `table`."""
-    value = variables.get(names[0], _UNKNOWN)
-    for name in names[1:]:
+    code = function.code
+    if code.co_argcount and read.variable == code.co_varnames[0]:
+        value = bound
+    elif read.variable in (*code.co_varnames, *code.co_cellvars):
+        value = UNKNOWN
+    else:
+        value = function.outer_value(read.variable)
+    for name in read.attributes:
         if issubclass(type(value), BaseTable):
             # Any code may call `table.snapshot()`, so that call does not make an agent the table's
             # owner.
-            return _UNKNOWN if name == "snapshot" else value
+            return UNKNOWN if name == "snapshot" else value
         value = _attribute(value, name)
     return value
 
@@ -201,9 +168,9 @@ def _attribute(holder: object, name: str) -> object:
 
     A method is returned bound to *holder*. For a property, the result is its bound getter.
     """
+    found: Any = attribute_of(holder, name)
     if type(holder) is ModuleType:
-        return resolving(vars(holder)).get(name, _UNKNOWN)
-    found: Any = inspect.getattr_static(holder, name, _UNKNOWN)
+        return found
     cls: type[Any] = type(found)  # pyright: ignore[reportUnknownVariableType]
     is_class = issubclass(type(holder), type)
     if cls is staticmethod:

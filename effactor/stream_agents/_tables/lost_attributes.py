@@ -9,7 +9,6 @@ Rejected: searching every value after every event, which takes as long as encodi
 
 from __future__ import annotations
 
-import dis
 import inspect
 from collections import deque
 from dataclasses import fields, is_dataclass
@@ -21,6 +20,7 @@ from effactor._internal.attributes import members_of
 from effactor._internal.declared import declared_fields
 from effactor._internal.lazy_annotations import annotations_of
 from effactor._internal.quoting import class_of
+from effactor._internal.reader.bytecode import instructions_of, variables_read
 
 if TYPE_CHECKING:
     from collections.abc import Container, Iterator
@@ -107,14 +107,9 @@ def _set_on_self(method: CodeType) -> Iterator[str]:
     """Yield the attribute names that *method* sets on `self`, directly or with `setattr`."""
     if method.co_argcount == 0:
         return
-    skipped = {"EXTENDED_ARG", "PUSH_NULL"}
-    steps = [step for step in dis.get_instructions(method) if step.opname not in skipped]
+    steps = instructions_of(method, "PUSH_NULL")
     for before, load, after in zip(steps, steps[1:], steps[2:], strict=False):
-        if "LOAD_FAST" not in load.opname and load.opname != "LOAD_DEREF":
-            continue
-        # Since Python 3.13, one instruction can load two variables ("value, self"), so check the
-        # last one.
-        if load.argrepr.rpartition(" ")[2] != method.co_varnames[0]:
+        if variables_read(load)[-1:] != method.co_varnames[:1]:
             continue
         calls_setattr = before.argval in ("setattr", "__setattr__") and after.opname == "LOAD_CONST"
         if after.opname == "STORE_ATTR" or calls_setattr:

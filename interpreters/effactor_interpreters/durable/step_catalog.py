@@ -39,10 +39,11 @@ from effactor._internal.fields import fields
 from effactor._internal.lazy_imports import resolving
 from effactor._internal.module_names import importable_module, module_of
 from effactor._internal.quoting import class_of
+from effactor._internal.reader.bytecode import Read, reads_in
+from effactor._internal.reader.functions import Function
 from effactor.actors._methods import ActorMethod
 from effactor.programs._structure import ProgramNode
 from effactor.topics._topic import Topic
-from effactor_interpreters.durable.machine.global_reads import GlobalRead, global_reads
 from effactor_interpreters.fibers.diagnosis.user_code import is_user_file
 
 if TYPE_CHECKING:
@@ -196,14 +197,11 @@ class StepCatalog:
             return
         yield _Mention(function.__defaults__, None)
         yield _Mention(function.__kwdefaults__, None)
-        for cell in function.__closure__ or ():
-            try:
-                yield _Mention(cell.cell_contents, None)
-            except ValueError:  # the variable has no value yet
-                continue
+        yield from (_Mention(each, None) for each in Function.of(function).free_variables.values())
         module = importable_module(function.__globals__.get("__name__", ""))
-        for read in global_reads(function.__code__):
-            yield from _resolve_read(read, module, resolving(function.__globals__))
+        for read in reads_in(function.__code__):
+            if read.is_global:
+                yield from _resolve_read(read, module, resolving(function.__globals__))
 
     def _members_of(self, cls: type[Any]) -> Iterator[_Mention]:
         if not self._is_user_module(cls.__module__):
@@ -301,9 +299,7 @@ def _member(scope: Any, name: str) -> object:
     return member
 
 
-def _resolve_read(
-    read: GlobalRead, module: str, variables: Mapping[str, object]
-) -> Iterator[_Mention]:
+def _resolve_read(read: Read, module: str, variables: Mapping[str, object]) -> Iterator[_Mention]:
     """Yield the objects that an expression such as `billing.Cards.charge` refers to."""
     target = variables.get(read.variable)
     path = f"{module}:{read.variable}"

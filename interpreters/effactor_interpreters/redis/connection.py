@@ -136,7 +136,7 @@ def _pool_of_url(where: str, url: str) -> Any:
         other = f", not {quoted(scheme)}" if has_scheme else ""
         raise ValueError(f"{where}: the URL must begin with redis://, rediss:// or unix://{other}")
     try:
-        pool: Any = pool_class.from_url(url)  # pyright: ignore[reportUnknownMemberType]
+        pool: Any = pool_class.from_url(url)
         if not url.startswith("unix://"):
             # Validate the database number ourselves. redis-py ignores a URL fragment, and silently
             # uses database 0 if the path is not a number. We can remove this check once redis-py's

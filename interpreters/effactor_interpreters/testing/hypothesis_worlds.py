@@ -24,6 +24,7 @@ from hypothesis.errors import HypothesisException, StopTest
 
 from effactor._internal.arguments import Duration, to_seconds
 from effactor._internal.context_managers import contextmanager
+from effactor._internal.reader.usages import drops_result
 from effactor._internal.typevars import A
 from effactor.faults._budget import Faults
 from effactor.programs._program import Program
@@ -33,7 +34,6 @@ from effactor_interpreters.current_test import (
     current_terminal,
     report_warnings,
 )
-from effactor_interpreters.fibers.diagnosis.discarded_programs import drops_result
 from effactor_interpreters.simulation.choices.conditions import (
     DEFAULT_CONDITIONS,
     JITTER,

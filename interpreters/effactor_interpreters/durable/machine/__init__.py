@@ -15,7 +15,6 @@
 * `stuck_reasons`: the cause and the advice in a stuck run's status; what `resume` repeats
 * `held_exceptions`: how an uncaught exception is stored; when `resume`, `fail` and `cancel` work
 * `python_cleanup`: finds steps in `finally`, and `with` blocks around steps, which a run refuses
-* `global_reads`: finds in bytecode which global names a function reads
 * `late_imports`: checks a run that has read an exception before its module was imported
 * `positions`: how steps and branches are numbered, and which operations get no number
 * `key_numbers`: what the key of a step and a random draw depend on

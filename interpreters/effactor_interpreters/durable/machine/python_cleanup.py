@@ -25,24 +25,22 @@ from __future__ import annotations
 import ast
 import builtins
 import contextlib
-import dis
 import inspect
 from contextlib import nullcontext, suppress
-from functools import lru_cache, partial, reduce
+from functools import partial, reduce
 from types import FunctionType, GeneratorType, MethodType, ModuleType
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, Self, TypeAlias, cast, final, override
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias, cast, final, override
 
 from effactor import programs
-from effactor._internal.lazy_imports import resolving
 from effactor._internal.quoting import class_of
-from effactor._internal.source_files import lines_of
+from effactor._internal.reader.bytecode import has_instruction, reads_in
+from effactor._internal.reader.functions import Function
 from effactor.actors._run_inbox import free_inbox
 from effactor.programs._errors import RunStuck
-from effactor_interpreters.durable.machine.global_reads import global_reads
 from effactor_interpreters.fibers.diagnosis.user_code import EFFACTOR_FOLDERS
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+    from collections.abc import Callable, Iterable, Iterator, Sequence
     from types import CodeType
 
 _NO_STEPS: Final = (
@@ -56,7 +54,6 @@ _NO_STEPS: Final = (
     programs.free_uuid,
     programs.pure,
 )
-_BEGINS_A_HANDLER: Final = dis.opmap["PUSH_EXC_INFO"]
 _FINALLY: Final = "`finally`"
 _EXCEPT_ALL: Final = "an `except` that takes every exception and raises again"
 _USE_RETRY: Final = (
@@ -70,7 +67,6 @@ _WITHOUT_EFFECT: Final = (
     *(bool, dict, float, int, list, set, str, tuple),
     *(abs, isinstance, len, max, min, repr, round, sorted, sum),
 )
-_CACHED_FILES: Final = 64
 # How deep we follow calls of helper do-blocks. We need a limit because they may be recursive.
 _DEEPEST_HELPER: Final = 5
 
@@ -142,42 +138,24 @@ class RefusedBlock(RunStuck):
         return f"each run that comes to {self.id} is going to be stuck: {self.reason}"
 
 
-class _Generator(NamedTuple):
-    """A generator function's code object, with its global and closure variables."""
-
-    code: CodeType
-    module_variables: dict[str, Any]
-    free_variables: Mapping[str, object]
-
-    @classmethod
-    def of_function(cls, function: Any) -> Self:
-        code: CodeType = function.__code__
-        free_variables: dict[str, object] = {}
-        for name, cell in zip(code.co_freevars, function.__closure__ or (), strict=True):
-            with suppress(ValueError):  # the variable has no value yet
-                free_variables[name] = cell.cell_contents
-        return cls(code, function.__globals__, free_variables)
-
-    def value_of(self, dotted_name: Sequence[str]) -> object:
-        """Resolve a name such as `effactor.fail` without running the function, or return None."""
-        if not dotted_name:
+def _value_of(generator: Function, dotted_name: Sequence[str]) -> object:
+    """Resolve a name such as `effactor.fail` without running the function, or return None."""
+    if not dotted_name:
+        return None
+    name, *attributes = dotted_name
+    if name in generator.code.co_varnames:
+        # The name is a local variable, whose value we cannot know without running the function.
+        # Assume that it comes from an import of effactor inside the function.
+        value = getattr(programs, name, None)
+    else:
+        value = generator.outer_value(name, getattr(builtins, name, None))
+    for attribute in attributes:
+        # Read attributes only from modules and classes. On other objects, a property could run
+        # arbitrary code.
+        if not issubclass(class_of(value), ModuleType | type):
             return None
-        name, *attributes = dotted_name
-        if name in self.code.co_freevars:
-            value = self.free_variables.get(name)
-        elif name in self.code.co_varnames:
-            # The name is a local variable, whose value we cannot know without running the function.
-            # Assume that it comes from an import of effactor inside the function.
-            value = getattr(programs, name, None)
-        else:
-            value = resolving(self.module_variables).get(name, getattr(builtins, name, None))
-        for attribute in attributes:
-            # Read attributes only from modules and classes. On other objects, a property could run
-            # arbitrary code.
-            if not issubclass(class_of(value), ModuleType | type):
-                return None
-            value = getattr(value, attribute, None)
-        return value
+        value = getattr(value, attribute, None)
+    return value
 
 
 # The cache key includes the file name, because code objects from different files can compare equal.
@@ -193,7 +171,7 @@ def cleanup_step_of_function(function: Any) -> RefusedCleanup | None:
     function = _unwrapped(function)
     if class_of(function) is not FunctionType or not _has_try(function.__code__):
         return None
-    return _first_cleanup_step(_Generator.of_function(function))
+    return _first_cleanup_step(Function.of(function))
 
 
 def _unwrapped(function: Any) -> Any:
@@ -213,7 +191,7 @@ def cleanup_step_of_helpers(block: GeneratorType[Any, Any, Any]) -> RefusedClean
     while class_of(helper) is GeneratorType and helper.gi_frame is not None:
         if _has_try(helper.gi_code):
             frame = helper.gi_frame
-            step = _first_cleanup_step(_Generator(helper.gi_code, frame.f_globals, frame.f_locals))
+            step = _first_cleanup_step(Function(helper.gi_code, frame.f_globals, frame.f_locals))
             if isinstance(step, CleanupStep):
                 return step
             early_cleanup = early_cleanup or step
@@ -223,12 +201,9 @@ def cleanup_step_of_helpers(block: GeneratorType[Any, Any, Any]) -> RefusedClean
 
 def files_without_source(workflows: Iterable[Callable[..., object]]) -> list[str]:
     """Return the files of *workflows* that we cannot read, and so cannot check."""
-    files = {
-        function.__code__.co_filename: function.__globals__
-        for function in map(_unwrapped, workflows)
-        if class_of(function) is FunctionType
-    }
-    return [file for file, variables in files.items() if not lines_of(file, variables)]
+    functions = [each for each in map(_unwrapped, workflows) if class_of(each) is FunctionType]
+    files = {each.__code__.co_filename: Function.of(each) for each in functions}
+    return [file for file, function in files.items() if not function.lines()]
 
 
 def cleanup_steps_from(workflows: Iterable[Callable[..., object]]) -> list[RefusedCleanup]:
@@ -247,9 +222,9 @@ def _generators_named_by(function: Any) -> list[Callable[..., object]]:
     function = _unwrapped(function)
     if class_of(function) is not FunctionType:
         return []
-    generator = _Generator.of_function(function)
-    reads = global_reads(generator.code)
-    values = [generator.value_of([read.variable, *read.attributes]) for read in reads]
+    generator = Function.of(function)
+    reads = [read for read in reads_in(generator.code) if read.is_global]
+    values = [_value_of(generator, [read.variable, *read.attributes]) for read in reads]
     functions = map(_generator_function_of, [*values, *generator.free_variables.values()])
     return list(dict.fromkeys(each for each in functions if each is not None))
 
@@ -269,7 +244,7 @@ def _has_try(code: CodeType) -> bool:
 
     This check is cheap, and lets us skip parsing for most do-blocks.
     """
-    return _BEGINS_A_HANDLER in code.co_code[::2] and not code.co_filename.startswith(
+    return has_instruction(code, "PUSH_EXC_INFO") and not code.co_filename.startswith(
         EFFACTOR_FOLDERS
     )
 
@@ -277,7 +252,7 @@ def _has_try(code: CodeType) -> bool:
 # ------------------------------------------------------------ the syntax tree
 
 
-def _first_cleanup_step(generator: _Generator) -> RefusedCleanup | None:
+def _first_cleanup_step(generator: Function) -> RefusedCleanup | None:
     key = generator.code.co_filename, generator.code
     if key not in _CLEANUP_CACHE:
         step = next(_cleanup_steps(generator), None)
@@ -285,7 +260,7 @@ def _first_cleanup_step(generator: _Generator) -> RefusedCleanup | None:
     return _CLEANUP_CACHE[key]
 
 
-def _early_cleanups(generator: _Generator) -> Iterator[EarlyCleanup]:
+def _early_cleanups(generator: Function) -> Iterator[EarlyCleanup]:
     code = generator.code
     found = partial(EarlyCleanup, code.co_name, code.co_filename)
     for statement in _nodes_of(_body_of(generator)):
@@ -305,20 +280,20 @@ def _early_cleanups(generator: _Generator) -> Iterator[EarlyCleanup]:
                     yield found(call.lineno, "a call in `finally`")
 
 
-def _has_step(generator: _Generator, statements: Sequence[ast.AST]) -> bool:
+def _has_step(generator: Function, statements: Sequence[ast.AST]) -> bool:
     # Ignore a plain `yield`, with which a generator of data hands out an item.
     programs = (node.value for node in _nodes_of(statements) if isinstance(node, ast.YieldFrom))
     return not all(_step_free_calls_in(generator, program) for program in programs)
 
 
-def _catches_close(generator: _Generator, handler: ast.ExceptHandler) -> bool:
+def _catches_close(generator: Function, handler: ast.ExceptHandler) -> bool:
     if handler.type is None:
         return True
     classes = _classes_in(generator, handler.type)
     return any(cls is BaseException or cls is GeneratorExit for cls in classes)
 
 
-def _calls_with_effect(generator: _Generator, clause: Sequence[ast.stmt]) -> list[ast.Call]:
+def _calls_with_effect(generator: Function, clause: Sequence[ast.stmt]) -> list[ast.Call]:
     """List the calls in *clause*, except for those that only make a program, error or value."""
     nodes = list(_nodes_of(clause))
     owners = [node for node in nodes if isinstance(node, ast.Yield | ast.YieldFrom | ast.Raise)]
@@ -331,7 +306,7 @@ def _calls_with_effect(generator: _Generator, clause: Sequence[ast.stmt]) -> lis
     ]
 
 
-def _may_clean_up(generator: _Generator, manager: ast.expr, depth: int = _DEEPEST_HELPER) -> bool:
+def _may_clean_up(generator: Function, manager: ast.expr, depth: int = _DEEPEST_HELPER) -> bool:
     """Return False only if the expression *manager* is certainly a `suppress` or `nullcontext`."""
     if not depth:
         return True
@@ -344,15 +319,15 @@ def _may_clean_up(generator: _Generator, manager: ast.expr, depth: int = _DEEPES
         called = _value_with_imports(generator, manager.func)
         if class_of(called) is not FunctionType:
             return not any(called is cls for cls in _WITHOUT_CLEANUP)
-        generator = _Generator.of_function(called)
+        generator = Function.of(called)
         is_plain = not generator.code.co_flags & inspect.CO_GENERATOR
         sources = _programs_in(generator.code, _body_of(generator)) if is_plain else []
     else:
-        return class_of(generator.value_of(_dotted_name(manager))) not in _WITHOUT_CLEANUP
+        return class_of(_value_of(generator, _dotted_name(manager))) not in _WITHOUT_CLEANUP
     return not sources or any(_may_clean_up(generator, each, depth - 1) for each in sources)
 
 
-def _values_assigned_to(generator: _Generator, variable: str) -> list[ast.expr]:
+def _values_assigned_to(generator: Function, variable: str) -> list[ast.expr]:
     """List what a local variable is assigned, or nothing if it also gets values in another way."""
     if variable in _parameters_of(generator.code):
         return []
@@ -372,8 +347,8 @@ def _parameters_of(code: CodeType) -> Sequence[str]:
     return code.co_varnames[: code.co_argcount + code.co_kwonlyargcount]
 
 
-def _value_with_imports(generator: _Generator, expression: ast.expr) -> object:
-    """Like `_Generator.value_of`, but also resolve what the function imports from `contextlib`."""
+def _value_with_imports(generator: Function, expression: ast.expr) -> object:
+    """Like `_value_of`, but also resolve what the function imports from `contextlib`."""
     imported: dict[str, object] = {}
     for node in _nodes_of(_body_of(generator)):
         if isinstance(node, ast.ImportFrom) and node.module == "contextlib":
@@ -385,10 +360,10 @@ def _value_with_imports(generator: _Generator, expression: ast.expr) -> object:
     name = _dotted_name(expression)
     if name and name[0] in imported:
         return reduce(lambda owner, part: getattr(owner, part, None), name[1:], imported[name[0]])
-    return generator.value_of(name)
+    return _value_of(generator, name)
 
 
-def _cleanup_steps(generator: _Generator) -> Iterator[CleanupStep]:
+def _cleanup_steps(generator: Function) -> Iterator[CleanupStep]:
     for statement in _nodes_of(_body_of(generator)):
         if not isinstance(statement, ast.Try | ast.TryStar):
             continue
@@ -450,12 +425,13 @@ def _names_in(nodes: Sequence[ast.AST], use: type[ast.expr_context]) -> set[str]
     return {ast.unparse(node) for node in names if isinstance(node.ctx, use)}
 
 
-def _body_of(generator: _Generator) -> Sequence[ast.stmt]:
+def _body_of(generator: Function) -> Sequence[ast.stmt]:
     """Return the function's statements, or nothing if its source is missing or has changed."""
     code = generator.code
-    source = "".join(lines_of(code.co_filename, generator.module_variables))
-    definition = _definitions_in(source).get((code.co_name, code.co_firstlineno))
-    if definition is None:
+    definition = generator.parse()
+    if not isinstance(definition, ast.FunctionDef):
+        return ()
+    if (definition.decorator_list or [definition])[0].lineno != code.co_firstlineno:
         return ()
     # To detect changed source, compare the syntax tree with the source positions in the bytecode.
     # The columns are None under `-X no_debug_ranges`.
@@ -465,22 +441,6 @@ def _body_of(generator: _Generator) -> Sequence[ast.stmt]:
         for node in _programs_in(code, definition.body)
     )
     return definition.body if is_compiled else ()
-
-
-@lru_cache(maxsize=_CACHED_FILES)
-def _definitions_in(source: str) -> dict[tuple[str, int], ast.FunctionDef]:
-    """Parse *source*, and return its function definitions by name and first line."""
-    try:
-        module = ast.parse(source)
-    except SyntaxError, ValueError:
-        return {}
-    definitions = [node for node in ast.walk(module) if isinstance(node, ast.FunctionDef)]
-    return {(node.name, _first_line_of(node)): node for node in definitions}
-
-
-def _first_line_of(definition: ast.FunctionDef) -> int:
-    decorators = definition.decorator_list
-    return decorators[0].lineno if decorators else definition.lineno
 
 
 def _programs_in(code: CodeType, body: Sequence[ast.stmt]) -> list[ast.expr]:
@@ -508,7 +468,7 @@ def _nodes_of(statements: Sequence[ast.AST]) -> Iterator[ast.AST]:
             remaining += reversed(list(ast.iter_child_nodes(node)))
 
 
-def _reraises_all(generator: _Generator, handler: ast.ExceptHandler) -> bool:
+def _reraises_all(generator: Function, handler: ast.ExceptHandler) -> bool:
     """Return whether *handler* catches every exception, and contains a `raise` or a `fail`."""
     if handler.type is not None:
         classes = _classes_in(generator, handler.type)
@@ -520,15 +480,15 @@ def _reraises_all(generator: _Generator, handler: ast.ExceptHandler) -> bool:
     return False
 
 
-def _classes_in(generator: _Generator, expression: ast.expr) -> list[object]:
+def _classes_in(generator: Function, expression: ast.expr) -> list[object]:
     if isinstance(expression, ast.Tuple):
         return [cls for part in expression.elts for cls in _classes_in(generator, part)]
-    value = generator.value_of(_dotted_name(expression))
+    value = _value_of(generator, _dotted_name(expression))
     return list(cast("tuple[object, ...]", value)) if class_of(value) is tuple else [value]
 
 
 def _step_free_calls_in(
-    generator: _Generator, program: ast.AST, depth: int = _DEEPEST_HELPER
+    generator: Function, program: ast.AST, depth: int = _DEEPEST_HELPER
 ) -> list[object]:
     """Try to prove that the expression *program* performs no durable step.
 
@@ -555,16 +515,16 @@ def _step_free_calls_of_function(called: Any, depth: int) -> list[list[object]]:
     function = _generator_function_of(called) or called
     if class_of(function) is not FunctionType or not depth:
         return []
-    helper = _Generator.of_function(function)
+    helper = Function.of(function)
     if helper.code.co_filename.startswith(EFFACTOR_FOLDERS):
         return []
     inner_programs = _programs_in(helper.code, _body_of(helper))
     return [_step_free_calls_in(helper, program, depth - 1) for program in inner_programs]
 
 
-def _called_by(generator: _Generator, node: ast.AST) -> object:
+def _called_by(generator: Function, node: ast.AST) -> object:
     """Return the function that *node* calls; None if it is not a call, or we cannot resolve it."""
-    return generator.value_of(_dotted_name(node.func)) if isinstance(node, ast.Call) else None
+    return _value_of(generator, _dotted_name(node.func)) if isinstance(node, ast.Call) else None
 
 
 def _dotted_name(expression: ast.expr) -> list[str]:

@@ -19,7 +19,6 @@ https://docs.python.org/3/library/sys.html#sys._getframe
 
 from __future__ import annotations
 
-import dis
 import sys
 from inspect import CO_GENERATOR, getattr_static
 from types import FunctionType
@@ -27,14 +26,12 @@ from typing import TYPE_CHECKING, Final
 
 from effactor._internal.lazy_imports import resolving
 from effactor._internal.module_names import is_effactor_module
+from effactor._internal.reader.bytecode import instructions_of
+from effactor._internal.reader.usages import never_reads_result, returns_result
 from effactor._steps.running_calls import IN_HANDLER, current_call
 from effactor._steps.scopes import PROGRAM_BODY, current_scope
 from effactor_interpreters.durable.performing.checkpoints import StepCheckpoints
 from effactor_interpreters.durable.records.formats import CURRENT_RULES
-from effactor_interpreters.fibers.diagnosis.discarded_programs import (
-    never_reads_result,
-    returns_result,
-)
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -119,7 +116,7 @@ def _is_calling_keeping_method(frame: FrameType) -> bool:
         and each.positions.lineno == frame.f_lineno
         and each.opname == "LOAD_ATTR"
         and each.argval in _KEEPING_METHODS
-        for each in dis.get_instructions(frame.f_code)
+        for each in instructions_of(frame.f_code)
     )
 
 

@@ -28,16 +28,14 @@ https://docs.python.org/3/library/sys.html#sys._getframe
 
 from __future__ import annotations
 
-import dis
 import sys
-from bisect import bisect_right
-from functools import lru_cache
 from inspect import CO_GENERATOR
-from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, cast, final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast, final
 
 from returns.result import Success
 
 from effactor._internal.quoting import class_of, hiding_text
+from effactor._internal.reader.usages import Usage, usage_in
 from effactor.actors._methods import is_method_message, name_of_message
 from effactor.programs._exits import Succeeded
 from effactor.programs._forgotten import advice_for, unrun_program, unsent_message
@@ -51,19 +49,9 @@ from effactor_interpreters.fibers.diagnosis.source_lines import frames_of
 from effactor_interpreters.fibers.fiber import Fiber
 
 if TYPE_CHECKING:
-    from types import CodeType, FrameType
+    from types import FrameType
 
     from effactor.programs._program import Program
-
-_Usage = Literal["returned", "popped", "never read", "used"]
-
-# `SEND` jumps when a `yield from` has its result.
-_JUMPS: Final = frozenset({"JUMP_FORWARD", "JUMP_BACKWARD", "JUMP_BACKWARD_NO_INTERRUPT", "SEND"})
-_ADDS_TO_COMPREHENSION: Final = frozenset({"LIST_APPEND", "SET_ADD", "MAP_ADD"})
-_SKIPPED: Final = frozenset({"NOP", "EXTENDED_ARG", "NOT_TAKEN", "RESUME", "END_SEND"})
-# The maximum number of bytecode instructions to follow. Without a limit, a cycle of jumps would
-# make us loop forever.
-_MAX_INSTRUCTIONS_FOLLOWED: Final = 20
 
 _ENGINE_LOOP: Final = Fiber.start.__code__
 # The kinds of a fiber's frames that pass a result on without looking at it.
@@ -93,124 +81,6 @@ class Discard(NamedTuple):
         if is_method_message(kind):
             return unsent_message(self.function, self.file, self.line, name_of_message(kind))
         return unrun_program(self.function, self.file, self.line, self.advice)
-
-
-class _Usages(NamedTuple):
-    """Records how a function uses the top value of its stack at each bytecode offset."""
-
-    offsets: list[int]
-    usages: list[_Usage]
-
-
-@lru_cache(maxsize=1024)
-def _usages_in(code: CodeType) -> _Usages:
-    instructions = list(dis.get_instructions(code))
-    offsets = [instruction.offset for instruction in instructions]
-    read = {name for instruction in instructions for name in _variables_read(instruction)}
-
-    def usage(index: int) -> _Usage:
-        for _ in range(_MAX_INSTRUCTIONS_FOLLOWED):
-            instruction = instructions[index]
-            if instruction.opname in _JUMPS:
-                index = offsets.index(instruction.argval)
-            elif instruction.opname in _ADDS_TO_COMPREHENSION:
-                after = _end_of_comprehension(instructions, offsets, index)
-                if after is None:
-                    break
-                index = after
-            elif _leaves_value_on_stack(instruction) and index + 1 < len(instructions):
-                index += 1
-            else:
-                return _usage_at(instruction, read)
-        return "used"
-
-    return _Usages(offsets, [usage(index) for index in range(len(instructions))])
-
-
-def _end_of_comprehension(
-    instructions: list[dis.Instruction], offsets: list[int], index: int
-) -> int | None:
-    """Return the index of the instruction that receives the comprehension to which *index* adds.
-
-    Return None if the collection is no comprehension, as in `[*steps, step]`. Each Python leaves
-    other values above the collection, so we count them until it is on top of the stack.
-    """
-    if "BACKWARD" not in instructions[index + 1].opname:
-        return None
-    above = (instructions[index].arg or 1) - 1
-    index += 1
-    for _ in range(_MAX_INSTRUCTIONS_FOLLOWED):
-        instruction = instructions[index]
-        if instruction.opname == "SWAP":
-            other = (instruction.arg or 1) - 1
-            above = {0: other, other: 0}.get(above, above)
-        elif above == 0:
-            return index
-        else:
-            above += dis.stack_effect(instruction.opcode, instruction.arg, jump=True)
-        is_jump = instruction.opname == "FOR_ITER" or instruction.opname in _JUMPS
-        index = offsets.index(instruction.argval) if is_jump else index + 1
-    return None
-
-
-def _leaves_value_on_stack(instruction: dis.Instruction) -> bool:
-    """Return whether to skip this bytecode instruction when we trace how a value is used.
-
-    We skip instructions that neither use nor discard the value. We also skip an instruction that
-    wraps the value in a one-element tuple or list, as a stray trailing comma does.
-    """
-    is_single = instruction.opname in {"BUILD_TUPLE", "BUILD_LIST"} and instruction.arg == 1
-    return is_single or instruction.opname in _SKIPPED
-
-
-def _variables(instruction: dis.Instruction) -> tuple[str, ...]:
-    """Return the variable names that an instruction uses. Since Python 3.13 there can be two."""
-    names: str | tuple[str, ...] = instruction.argval
-    return (names,) if isinstance(names, str) else names
-
-
-def _variables_read(instruction: dis.Instruction) -> tuple[str, ...]:
-    if instruction.opname.startswith("LOAD_FAST"):
-        return _variables(instruction)
-    if instruction.opname == "STORE_FAST_LOAD_FAST":
-        # This combined instruction stores into its first variable, and reads only its second.
-        return _variables(instruction)[1:]
-    return ()
-
-
-def _usage_at(instruction: dis.Instruction, read: set[str]) -> _Usage:
-    if instruction.opname == "RETURN_VALUE":
-        return "returned"
-    if instruction.opname == "POP_TOP":
-        return "popped"
-    # Check whether the value is assigned to a variable that the function never reads. A combined
-    # instruction names two variables, of which the first receives the value.
-    if instruction.opname.startswith("STORE_FAST") and _variables(instruction)[0] not in read:
-        return "never read"
-    return "used"
-
-
-def _usage_in(frame: FrameType) -> _Usage:
-    """Return what *frame* will do with the result of its current call or `yield from`."""
-    offsets, usages = _usages_in(frame.f_code)
-    # `f_lasti` points at the call or its inline caches, so this finds the next instruction.
-    index = bisect_right(offsets, frame.f_lasti)
-    return usages[index] if index < len(usages) else "used"
-
-
-def drops_result(frame: FrameType) -> bool:
-    """Return whether the call or the attribute that *frame* is evaluating is a whole statement."""
-    return _usage_in(frame) == "popped"
-
-
-def returns_result(frame: FrameType) -> bool:
-    """Return whether *frame* passes the result of its current call on to its own caller."""
-    return _usage_in(frame) == "returned"
-
-
-def never_reads_result(frame: FrameType) -> bool:
-    """Return whether *frame* drops the result of its call, or assigns it and never reads it."""
-    return _usage_in(frame) in {"popped", "never read"}
 
 
 @final
@@ -250,7 +120,7 @@ class DiscardWatcher:
             # Inspect the frame's bytecode to see what it does with the new program. Skip that for
             # effactor's own functions, such as `free_call`, because they always return the program.
             if not module.startswith("effactor."):
-                usage = _usage_in(frame)
+                usage = usage_in(frame)
                 if usage == "used":
                     return
                 if usage != "returned":
@@ -283,7 +153,7 @@ class DiscardWatcher:
             discard = Discard(node, code.co_filename, frame.f_lineno, code.co_name, advice)
             self._first = self._first or discard
 
-    def _set_candidate(self, node: object, frame: FrameType, usage: _Usage) -> None:
+    def _set_candidate(self, node: object, frame: FrameType, usage: Usage) -> None:
         code = frame.f_code
         # Tests often build programs that they never run, so we check only variables of do-blocks.
         is_block = code.co_flags & CO_GENERATOR and "locals" not in code.co_names
@@ -341,7 +211,7 @@ def _ignores_result(frames: kinds.Frame) -> bool:
         kind, payload, frames = frames
         if kind == kinds.BLOCK:
             for frame in reversed(list(frames_of(payload))):
-                usage = _usage_in(frame)
+                usage = usage_in(frame)
                 if usage != "returned":
                     return usage == "popped"
         elif kind not in _PASS_RESULT_ON:

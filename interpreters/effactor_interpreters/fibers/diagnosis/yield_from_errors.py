@@ -18,7 +18,6 @@ https://github.com/dry-python/returns/blob/0.30.0/returns/result.py
 
 from __future__ import annotations
 
-import dis
 import re
 from inspect import isawaitable
 from os.path import basename
@@ -28,6 +27,7 @@ from typing import TYPE_CHECKING, Any, Final
 from returns.primitives.exceptions import UnwrapFailedError
 
 from effactor._internal.quoting import class_of, outlined
+from effactor._internal.reader.bytecode import instructions_of
 from effactor.actors._method_mistakes import advice_on_forgotten_decorator
 from effactor.programs._program import Program
 from effactor.programs._structure import (
@@ -185,7 +185,7 @@ def _is_at_yield_from(entry: TracebackType) -> bool:
     The bytecode for `yield from` differs between Python versions. But it always includes a `SEND`,
     and all its instructions have the source position of the whole expression.
     """
-    instructions = list(dis.get_instructions(entry.tb_frame.f_code))
+    instructions = instructions_of(entry.tb_frame.f_code)
     started = [step for step in instructions if step.offset <= entry.tb_lasti]
     if not started:
         return False

@@ -7,19 +7,19 @@ from __future__ import annotations
 
 import ast
 import inspect
-from collections.abc import Callable, Iterator
-from contextlib import suppress
+from collections.abc import Callable, Iterator, Mapping
 from types import FunctionType
 from typing import Any, NamedTuple
 
-from effactor.programs._forgotten import source_of
+from effactor._internal.module_names import is_effactor_module
+from effactor._internal.reader.functions import Function
 
 
-class Wrapper(NamedTuple):
+class _Wrapper(NamedTuple):
     """The function that a decorator returns: its syntax tree, and the variables of its closure."""
 
     tree: ast.FunctionDef | ast.AsyncFunctionDef
-    variables: dict[str, object]
+    variables: Mapping[str, object]
     wrapped: Callable[..., Any]
 
     def calls_wrapped(self, call: ast.Call) -> bool:
@@ -32,27 +32,24 @@ class Wrapper(NamedTuple):
         return node.value if isinstance(node, ast.Constant) else None
 
 
-def read_wrapper(wrapper: object) -> Wrapper | None:
+def _read_wrapper(wrapper: object) -> _Wrapper | None:
     """Parse a function with `functools.wraps`. Return None for any other value."""
     if type(wrapper) is not FunctionType or "__wrapped__" not in vars(wrapper):
         return None
-    # `source_of` looks through decorators, so we give it a copy that names no wrapped function.
-    copy = FunctionType(wrapper.__code__, wrapper.__globals__, closure=wrapper.__closure__)
-    source = source_of(copy)
-    if source is None:
+    function = Function.of(wrapper)
+    tree = (
+        None if is_effactor_module(str(wrapper.__globals__.get("__name__"))) else function.parse()
+    )
+    if tree is None:
         return None
-    variables: dict[str, object] = {}
-    for name, cell in zip(wrapper.__code__.co_freevars, wrapper.__closure__ or (), strict=True):
-        with suppress(ValueError):  # the variable has no value yet
-            variables[name] = cell.cell_contents
-    return Wrapper(source.tree, variables, vars(wrapper)["__wrapped__"])
+    return _Wrapper(tree, function.free_variables, vars(wrapper)["__wrapped__"])
 
 
 def supplied_arguments(function: object) -> set[object]:
     """Return the names of the parameters for which a decorator of *function* adds an argument."""
     names: set[object] = set()
     while type(function) is FunctionType:
-        wrapper = read_wrapper(function)
+        wrapper = _read_wrapper(function)
         # A wrapper that names more parameters than `self` may only pass those on.
         if wrapper is not None and function.__code__.co_argcount <= 1:
             added = {*_added_to_calls(wrapper), *_added_to_kwargs(wrapper)}
@@ -61,7 +58,7 @@ def supplied_arguments(function: object) -> set[object]:
     return names
 
 
-def _added_to_calls(wrapper: Wrapper) -> Iterator[object]:
+def _added_to_calls(wrapper: _Wrapper) -> Iterator[object]:
     """Yield the parameters that get `new` in `f(*args, db=new)` and in `f(self, new, *args)`."""
     rest = wrapper.tree.args.vararg
     nodes = list(ast.walk(wrapper.tree))
@@ -90,7 +87,7 @@ def _positional_parameters(function: Callable[..., Any]) -> tuple[str, ...]:
     return inner.__code__.co_varnames[: inner.__code__.co_argcount]
 
 
-def _added_to_kwargs(wrapper: Wrapper) -> Iterator[object]:
+def _added_to_kwargs(wrapper: _Wrapper) -> Iterator[object]:
     """Yield the keys in `kwargs[key] = ...` and `kwargs.setdefault(key, ...)`."""
     kwargs = getattr(wrapper.tree.args.kwarg, "arg", None)
     for node in ast.walk(wrapper.tree):
@@ -103,7 +100,7 @@ def _added_to_kwargs(wrapper: Wrapper) -> Iterator[object]:
                 pass
 
 
-def _read_keys(wrapper: Wrapper) -> Iterator[object]:
+def _read_keys(wrapper: _Wrapper) -> Iterator[object]:
     """Yield the keys whose values *wrapper* uses, as one does that only changes an argument."""
     for node in ast.walk(wrapper.tree):
         match node:
@@ -116,3 +113,33 @@ def _read_keys(wrapper: Wrapper) -> Iterator[object]:
                 yield text
             case _:
                 pass
+
+
+def returns_result_unchanged(wrapper: object) -> bool:
+    """Return whether each `return` of a decorator's *wrapper* has the wrapped function's result."""
+    source = _read_wrapper(wrapper)
+    if source is None:
+        return False
+    nodes = list(ast.walk(source.tree))
+
+    def is_result(expression: ast.expr | None) -> bool:
+        match expression:
+            case ast.Call():
+                return source.calls_wrapped(expression)
+            case ast.Name(variable):
+                return is_result(_only_call_assigned_to(variable, nodes))
+            case _:
+                return False
+
+    returned = [node.value for node in nodes if isinstance(node, ast.Return)]
+    return bool(returned) and all(map(is_result, returned))
+
+
+def _only_call_assigned_to(variable: str, nodes: list[ast.AST]) -> ast.Call | None:
+    """Return the call in `variable = call(...)`, unless the variable is also set elsewhere."""
+    uses = [node for node in nodes if isinstance(node, ast.Name) and node.id == variable]
+    targets = [node for node in uses if isinstance(node.ctx, ast.Store)]
+    for node in nodes:
+        if isinstance(node, ast.Assign) and node.targets == targets:
+            return node.value if isinstance(node.value, ast.Call) else None
+    return None
