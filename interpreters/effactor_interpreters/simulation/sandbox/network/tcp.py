@@ -425,12 +425,8 @@ class MemorySocket(SimulatedSocket):
 
     def _listener_at(self, address: Any) -> MemorySocket | None:
         for each in self._network.sockets.values():
-            is_listening = each._backlog is not None
-            if (
-                is_listening
-                and isinstance(each, MemorySocket)
-                and each._answers(self.actor, address)
-            ):
+            is_listening = each._backlog is not None and each._answers(self.actor, address)
+            if is_listening and isinstance(each, MemorySocket):
                 return each
         return None
 
