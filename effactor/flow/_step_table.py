@@ -8,7 +8,18 @@ from __future__ import annotations
 
 import dataclasses
 from collections.abc import Callable
-from typing import Final, Literal, NamedTuple, TypeAlias, TypeVar, dataclass_transform
+from typing import (
+    Any,
+    Final,
+    Literal,
+    NamedTuple,
+    TypeAlias,
+    TypeVar,
+    dataclass_transform,
+    get_type_hints,
+)
+
+from effactor.schedules._schedule import Schedule
 
 T = TypeVar("T")
 
@@ -17,18 +28,6 @@ FieldKind: TypeAlias = Literal[
 ]
 """The kind of value in a step's field. `next` is a flow or a function; `cases` maps types to flows.
 """
-
-_KINDS_BY_ANNOTATION: Final[dict[str, FieldKind]] = {
-    "Flow[Any, Any]": "flow",
-    "tuple[Flow[Any, Any], ...]": "flows",
-    "Callable[[Any], Any]": "function",
-    "Flow[Any, Any] | Callable[[Any], Any]": "next",
-    "tuple[tuple[type[Any], Flow[Any, Any]], ...]": "cases",
-    "int": "count",
-    "float": "seconds",
-    "Schedule[Any]": "schedule",
-    "object": "state",
-}
 
 OPTIONAL_FIELDS: Final = ("init_state", "max_iter")
 """The step fields that a document can omit. They are keyword arguments of the step's constructor.
@@ -57,15 +56,31 @@ STEPS: Final[dict[str, StepSyntax]] = {}
 STEP_NAMES: Final[dict[type[object], str]] = {}
 
 
+def _fields_of(cls: type[Any]) -> dict[str, FieldKind]:
+    """Return the kind of each field that a node class declares itself, by the field's type."""
+    # The module of `Flow` imports this one. It is the last class of that module among the bases.
+    flow: Any = [base for base in cls.__mro__ if base.__module__ == cls.__module__][-1]
+    kinds: dict[object, FieldKind] = {
+        flow[Any, Any]: "flow",
+        tuple[flow[Any, Any], ...]: "flows",
+        Callable[[Any], Any]: "function",
+        flow[Any, Any] | Callable[[Any], Any]: "next",
+        tuple[tuple[type[Any], flow[Any, Any]], ...]: "cases",
+        int: "count",
+        float: "seconds",
+        Schedule[Any]: "schedule",
+        object: "state",
+    }
+    types = get_type_hints(cls)
+    return {name: kinds[types[name]] for name in cls.__annotations__}
+
+
 @dataclass_transform(eq_default=False)
 def step(name: str, description: str) -> Callable[[type[T]], type[T]]:
     """Return a decorator that makes a node class a dataclass and registers it in `STEPS`."""
 
     def enter(cls: type[T]) -> type[T]:
-        fields: dict[str, FieldKind] = {
-            field: _KINDS_BY_ANNOTATION[annotation]
-            for field, annotation in cls.__annotations__.items()
-        }
+        fields = _fields_of(cls)
         # Keep `Flow`'s own `__eq__` and `__repr__`. The generated ones would recurse, and fail on
         # deep flows.
         node_class = dataclasses.dataclass(slots=True, eq=False, repr=False)(cls)

@@ -19,14 +19,16 @@ from __future__ import annotations
 import ast
 import builtins
 import re
+from annotationlib import Format
 from collections import deque
 from enum import EnumType
 from functools import cache, cached_property
 from inspect import CO_GENERATOR, getattr_static
 from os.path import basename
-from types import CodeType, FunctionType, ModuleType
-from typing import TYPE_CHECKING, Any, Final, final
+from types import CodeType, FunctionType, ModuleType, SimpleNamespace
+from typing import TYPE_CHECKING, Any, Final, final, get_origin, get_type_hints
 
+from effactor._internal.lazy_annotations import annotations_of
 from effactor._internal.module_names import is_effactor_module
 from effactor._internal.quoting import class_of
 from effactor._internal.reader.bytecode import has_instruction
@@ -122,7 +124,17 @@ def _is_builder(function: object) -> bool:
         return is_step or is_program_function(function)
     if not is_effactor_module(str(function.__module__)):
         return False
-    return str(function.__annotations__.get("return")).startswith("Program[")
+    return _returns_program(function)
+
+
+@cache
+def _returns_program(function: FunctionType) -> bool:
+    """Return whether the declared result of one of effactor's functions is a `Program`."""
+    result = SimpleNamespace(__annotations__={"return": annotations_of(function).get("return")})
+    # Some modules import `Program` only for type checkers.
+    names = {"Program": Program}
+    hints = get_type_hints(result, function.__globals__, names, format=Format.FORWARDREF)
+    return get_origin(hints["return"]) is Program
 
 
 def _is_plain_value(value: Any) -> bool:

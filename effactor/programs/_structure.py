@@ -44,6 +44,7 @@ from typing import (
 
 from returns.primitives.container import BaseContainer
 
+from effactor._internal.lazy_annotations import annotations_of
 from effactor._internal.quoting import outlined, quoted
 from effactor._internal.type_aliases import unaliased
 
@@ -82,7 +83,7 @@ def slotted(cls: P) -> P:
     body = dict(vars(cls))
     body.pop("__dict__", None)
     body.pop("__weakref__", None)
-    annotations = inspect.get_annotations(cls)
+    annotations = annotations_of(cls)
     names = (*getattr(cls, "_field_names", ()), *annotations)
     namespace: dict[str, Any] = {}
     exec(_init_code(names), vars(sys.modules[cls.__module__]), namespace)  # noqa: S102 - as dataclasses do

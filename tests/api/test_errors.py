@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import inspect
 import pickle
+from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, get_type_hints
 
 import pytest
 
@@ -35,26 +36,27 @@ class Unspeakable:
 
 def made_with(cls: Any, value: Any) -> Any:
     """Make an error that holds *value* wherever it takes a value of the user's."""
-    by_annotation: dict[str, object] = {
-        "object": value,
-        "BaseException": ValueError(value),
-        "tuple[E_co, ...]": (value,) * 1_000,
-        "str": "/a",
-        "bytes": b"a",
-        "int": 1,
-        "float": 1.5,
-        "float | None": None,
-        "int | None": None,
-        "bool": True,
-        "tuple[str, ...]": ("/b", "/c"),
-        "tuple[type[Any], ...]": (int,),
-        "Mapping[str, tuple[str, ...]]": {f"/{n}": ("/b",) for n in range(1_000)},
+    by_annotation: dict[object, object] = {
+        object: value,
+        BaseException: ValueError(value),
+        tuple[errors.BranchesFailed.__parameters__[0], ...]: (value,) * 1_000,
+        str: "/a",
+        bytes: b"a",
+        int: 1,
+        float: 1.5,
+        float | None: None,
+        int | None: None,
+        bool: True,
+        tuple[str, ...]: ("/b", "/c"),
+        tuple[type[Any], ...]: (int,),
+        Mapping[str, tuple[str, ...]]: {f"/{n}": ("/b",) for n in range(1_000)},
     }
     _self, *parameters = inspect.signature(cls.__init__).parameters.values()
     positional = [
         parameter for parameter in parameters if parameter.kind is not parameter.KEYWORD_ONLY
     ]
-    return cls(*(by_annotation[parameter.annotation] for parameter in positional))
+    types = get_type_hints(cls.__init__)
+    return cls(*(by_annotation[types[parameter.name]] for parameter in positional))
 
 
 @pytest.mark.parametrize("cls", ERRORS)

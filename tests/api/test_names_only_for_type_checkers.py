@@ -1,6 +1,7 @@
 """Annotations may use names that do not exist at run time, also without a `__future__` import."""
 
 import asyncio
+import inspect
 import re
 from dataclasses import dataclass
 from pathlib import Path
@@ -13,6 +14,7 @@ from effactor import Actor, actormethod, free_ask, free_call, free_start, progra
 from effactor.interpreters import Simulation, explore
 from effactor.stream_agents import Record
 from effactor.testing import crash_sweep
+from effactor_interpreters.testing import hooks
 
 if TYPE_CHECKING:
     from decimal import Decimal
@@ -88,3 +90,10 @@ def test_the_library_reads_each_signature_in_that_way() -> None:
     files = [*root.glob("effactor/**/*.py"), *root.glob("interpreters/**/*.py")]
     readers = [file.name for file in files if direct.search(file.read_text("utf-8"))]
     assert readers == ["lazy_annotations.py"]
+
+
+def test_pytest_can_read_the_signatures_of_the_plugin() -> None:
+    # Older releases of pytest and pluggy evaluate the annotations of hooks.
+    for name, hook in vars(hooks).items():
+        if name.startswith("pytest_") and callable(hook):
+            inspect.signature(hook)

@@ -3,6 +3,9 @@
 from __future__ import annotations
 
 import inspect
+from annotationlib import Format
+from types import NoneType
+from typing import get_type_hints
 
 import pytest
 
@@ -20,7 +23,8 @@ def test_production_has_the_observer_that_ignores_everything() -> None:
 @pytest.mark.parametrize("name", METHODS)
 def test_an_observer_returns_nothing_on_which_the_runtime_could_depend(name: str) -> None:
     for observer in (RuntimeObserver, SimulationObserver):
-        assert inspect.get_annotations(getattr(observer, name))["return"] == "None"
+        hints = get_type_hints(getattr(observer, name), format=Format.FORWARDREF)
+        assert hints["return"] is NoneType
 
 
 def test_the_simulator_uses_all_that_the_runtime_reports() -> None:
