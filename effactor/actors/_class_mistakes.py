@@ -130,7 +130,7 @@ _SHARED_ON_PURPOSE: Final[tuple[object, ...]] = (
 _NAMES_OF_TYPES: Final = {**vars(typing), **vars(abc), "typing": typing, "abc": abc}
 
 
-def containers_of(cls: type[Any]) -> dict[str, object]:
+def containers_of(cls: Any) -> dict[str, object]:
     """Return the public lists, dicts and sets of *cls* that each of its actors must replace."""
     values = members_of(cls)
     for field in values.get("__attrs_attrs__", ()):  # `__init__` assigns a default, but no copy
@@ -138,7 +138,7 @@ def containers_of(cls: type[Any]) -> dict[str, object]:
     return {
         name: value
         for name, value in values.items()
-        if issubclass(type(value), _CONTAINERS)  # pyright: ignore[reportUnknownArgumentType]
+        if issubclass(type(value), _CONTAINERS)
         and not (name.startswith("_") or name.isupper() or _is_shared_on_purpose(name, cls))
     }
 

@@ -27,9 +27,9 @@ class Function(NamedTuple):
     free_variables: Mapping[str, object]
 
     @classmethod
-    def of(cls, function: FunctionType) -> Self:
+    def of(cls, function: Any) -> Self:
         """Read *function* itself, even if it is the wrapper of a decorator."""
-        code = function.__code__
+        code: CodeType = function.__code__
         free_variables: dict[str, object] = {}
         for name, cell in zip(code.co_freevars, function.__closure__ or (), strict=True):
             with suppress(ValueError):  # the variable has no value yet

@@ -8,7 +8,7 @@ from decimal import Decimal
 from functools import cached_property
 from importlib import import_module
 from types import NoneType
-from typing import TYPE_CHECKING, Any, Final, TypeAlias, override
+from typing import TYPE_CHECKING, Any, Final, TypeAlias, cast, override
 
 from effactor._internal.quoting import error_text
 
@@ -195,7 +195,7 @@ def parse(text: bytes) -> Data:
 def serialize(data: Data) -> bytes:
     """Write JSON. Fall back to `json` to escape lone surrogates, which UTF-8 cannot encode."""
     try:
-        return _ENCODER.encode(data)
+        return cast("bytes", _ENCODER.encode(data))
     except UnicodeEncodeError:
         return json.dumps(data, separators=(",", ":"), allow_nan=False, default=float).encode()
 

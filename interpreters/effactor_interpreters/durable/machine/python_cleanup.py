@@ -431,7 +431,8 @@ def _body_of(generator: Function) -> Sequence[ast.stmt]:
     definition = generator.parse()
     if not isinstance(definition, ast.FunctionDef):
         return ()
-    if (definition.decorator_list or [definition])[0].lineno != code.co_firstlineno:
+    decorators = definition.decorator_list
+    if (decorators[0].lineno if decorators else definition.lineno) != code.co_firstlineno:
         return ()
     # To detect changed source, compare the syntax tree with the source positions in the bytecode.
     # The columns are None under `-X no_debug_ranges`.

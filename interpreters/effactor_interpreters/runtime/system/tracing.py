@@ -64,4 +64,5 @@ def trace_messages(
     # Pass the tracer to a broker that is already connected. A later broker gets it on connecting.
     if subscriptions is not None:
         subscriptions.broker.carrier = inner.carrier
-    return metrics.listener
+    listener: EventListener = metrics.listener
+    return listener
