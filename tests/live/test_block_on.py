@@ -323,7 +323,15 @@ def test_an_idle_thread_keeps_no_message(blocking: ActorSystem) -> None:
     gone = weakref.ref(function)
     blocking.block_on(counter.ask(Counter.run(function)))
     del function
-    block_until(lambda: gone() is None, "the message is freed", seconds=20)
+
+    def is_freed() -> bool:
+        # Without the GIL, only an object's own thread or the collector frees it, and the thread of
+        # the event loop is idle: https://peps.python.org/pep-0703/#biased-reference-counting
+        if not sys._is_gil_enabled():
+            gc.collect()
+        return gone() is None
+
+    block_until(is_freed, "the message is freed", seconds=20)
 
 
 def test_a_system_that_has_shut_down_is_freed_with_all_its_threads() -> None:
