@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 from uuid import UUID
 
 import pytest
+from durable.database_work import WorkMeter
 from lives import outsider, process, ticking
 from ui_clients import FAMILY, PERSIAN, approval, echo, failing, links, mounted, refuse, text_of
 from ui_troubles import confirm, get_stuck, read
@@ -34,6 +35,7 @@ from effactor.programs import free_run_child
 from effactor.schedules import spaced
 from effactor_interpreters.durable.interpreter import sql_engine_of
 from effactor_interpreters.durable.pages import one_run, run_list
+from effactor_interpreters.durable.pages.causes import LIST_COLUMNS, read_runs
 from effactor_interpreters.storage.transactions import execute
 
 if TYPE_CHECKING:
@@ -146,6 +148,10 @@ def branching(shape: str) -> Do[Any, Any]:
     return (yield from gather([sibling(8), branches[shape]]))
 
 
+async def both_pause(durable: Durable) -> bool:
+    return str((await durable.status("b")).waits).count("86400") == 2
+
+
 @pytest.mark.parametrize(
     ("shape", "cause", "remark"),
     [
@@ -161,11 +167,7 @@ async def test_a_retry_in_one_branch_is_shown_whatever_the_others_have_done_sinc
     monkeypatch.setattr(one_run, "EVENTS_PER_PAGE", 5)
     async with process(branching, path=where) as durable, mounted(durable) as web:
         await durable.start(branching(shape), id="b")
-
-        async def both_pause() -> bool:
-            return str((await durable.status("b")).waits).count("86400") == 2
-
-        await until(both_pause)
+        await until(partial(both_pause, durable))
         await durable.signal("b", "go")
         await until_waits_have(durable, "b", "never")
         listed = await causes(web)
@@ -174,6 +176,34 @@ async def test_a_retry_in_one_branch_is_shown_whatever_the_others_have_done_sinc
     assert cause in listed
     assert remark in page
     assert remark or "has failed" not in page
+
+
+_FURTHER_EVENTS = """
+    INSERT INTO effactor_events (run, n, at, kind, key, what, body, detail, reaction, waits)
+    WITH RECURSIVE numbers (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM numbers WHERE i < 3000)
+    SELECT run, n + i, at + i, kind, key, what, body, detail, reaction, waits FROM numbers, (
+        SELECT * FROM effactor_events ORDER BY n DESC LIMIT 1
+    ) AS latest
+"""
+
+
+async def test_a_retry_is_found_without_reading_the_later_events_of_other_branches(
+    where: str,
+) -> None:
+    async with process(branching, path=where) as durable:
+        await durable.start(branching("plain"), id="b")
+        await until(partial(both_pause, durable))
+        await durable.signal("b", "go")
+        await until_waits_have(durable, "b", "never")
+    async with ActorSystem() as system:
+        database = sql_engine_of("", Durable(system, where, [])).database
+        meter = WorkMeter(database)
+        await meter.start()
+        await database.write(partial(execute, _FURTHER_EVENTS))
+        sql = f"SELECT {LIST_COLUMNS} FROM effactor_runs"  # noqa: S608 - of constants
+        [run] = await database.write(lambda: meter.measure(read_runs(sql)))
+    assert run.cause == "refuse has failed with ValueError"
+    assert sum(statement.work for statement in meter.statements) < 1_000
 
 
 # ---------------------------------------------------------------- cancellations

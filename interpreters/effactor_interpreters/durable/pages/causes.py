@@ -38,6 +38,7 @@ from effactor_interpreters.durable.sql.run_formats import (
     LATER_FORMAT,
 )
 from effactor_interpreters.durable.sql.run_ownership import REPAIRED
+from effactor_interpreters.durable.sql.statuses import OF_LAST_EVENT
 from effactor_interpreters.storage.transactions import execute
 
 if TYPE_CHECKING:
@@ -65,11 +66,6 @@ _UP_TO_CLASS_OF_STUCK: Final = re.compile(r".*?(?:has raised|ended with|failed w
 _UP_TO_CLASS_OF_FAILED: Final = re.compile(r"\w+(?=: |\(|$)")
 _ORDER: Final = ("stuck", "failed", "running")
 
-# Put `SELECT column` before this text to get a subquery that reads a run's last event. Unlike a
-# join, the subquery forces the query planner to use the primary key. If Postgres gains index hints,
-# a join will do.
-# https://www.postgresql.org/docs/11/indexes-ordering.html
-_OF_LAST_EVENT: Final = "FROM effactor_events WHERE run = id ORDER BY n DESC LIMIT 1"
 STORED_REQUEST: Final = f"""CASE
     WHEN state NOT IN ('running', 'stuck') THEN ''
     WHEN inbox_count > 0 AND (
@@ -85,9 +81,8 @@ It is "cancellation", "repair" after a `resume` or `fail`, or empty.
 """
 HAS_TAKEN_CANCELLATION: Final = f"""CASE
     WHEN state IN ('running', 'stuck') AND inbox_count > 0 THEN (
-        SELECT count(*) FROM (
-            SELECT kind FROM effactor_events WHERE run = id ORDER BY n DESC LIMIT {SEARCHED_EVENTS}
-        ) AS latest WHERE kind = 'cancel'
+        SELECT count(*) FROM effactor_events WHERE run = id AND kind = 'cancel'
+        AND n > (SELECT n {OF_LAST_EVENT}) - {SEARCHED_EVENTS}
     ) > 0
     ELSE false
 END"""  # noqa: S608 - of constants
@@ -96,14 +91,14 @@ END"""  # noqa: S608 - of constants
 # event's `body`, which is enough to see the kind of outcome.
 _SHARED_COLUMNS: Final = f"""
     id, program, state, started, state_changed, reason, difference, exception,
-    CASE WHEN state = 'failed' THEN (SELECT substr(body, 1, 8) {_OF_LAST_EVENT}) END,
+    CASE WHEN state = 'failed' THEN (SELECT substr(body, 1, 8) {OF_LAST_EVENT}) END,
     {LATER_FORMAT}, {STORED_REQUEST}, {of_ending_error("what")}
 """
 _CAUSE_COLUMNS: Final = f"""{_SHARED_COLUMNS}, CASE WHEN state = 'running' THEN (
-    SELECT CASE WHEN waits LIKE '%{PAUSE}%' THEN waits END {_OF_LAST_EVENT}
+    SELECT CASE WHEN waits LIKE '%{PAUSE}%' THEN waits END {OF_LAST_EVENT}
 ) END"""
 LIST_COLUMNS: Final = f"""
-    {_SHARED_COLUMNS}, (SELECT waits {_OF_LAST_EVENT}), (SELECT at {_OF_LAST_EVENT}),
+    {_SHARED_COLUMNS}, (SELECT waits {OF_LAST_EVENT}), (SELECT at {OF_LAST_EVENT}),
     {HAS_TAKEN_CANCELLATION}
 """
 """The SELECT list for `read_runs`."""

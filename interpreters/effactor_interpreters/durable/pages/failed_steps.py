@@ -5,6 +5,7 @@ The list of runs and the page of one run both ask here, so they name the same st
 
 from __future__ import annotations
 
+import math
 from string import digits
 from typing import TYPE_CHECKING, Final, NamedTuple
 
@@ -17,10 +18,13 @@ from effactor_interpreters.storage.transactions import execute_many
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
+    from effactor_interpreters.durable.records.events import RunWait
     from effactor_interpreters.storage.transactions import Transaction
 
 SEARCHED_EVENTS: Final = 200
 """How many of a run's last events we search for its failed step, or for its cancellation."""
+
+_ROUNDING: Final = 0.001  # seconds by which a computed time may be too early
 
 # An encoded outcome is {"$failed":ERROR} or {"$died":ERROR}. On its way through the program, an
 # error can change from one to the other, and can gain notes. So we compare an error only up to the
@@ -46,15 +50,30 @@ _RETURNS_PERMIT: Final = f"""EXISTS (
         earlier.reaction, '"' || outcome.key || '","kind":"step","name":"{RETURN_PERMIT}'
     ) > 0
 )"""  # noqa: S608 - of constants
+# The number of the last event of the run $1 up to the time $4. The times have no index, but they
+# grow with the numbers, so this is a binary search among the *width* events after *low*.
+_LAST_EVENT_UNTIL: Final = """(
+    WITH RECURSIVE search (low, width) AS (
+        SELECT CASE WHEN at <= $4 THEN n ELSE 0 END, CASE WHEN at <= $4 THEN 0 ELSE n END
+        FROM (SELECT n, at FROM effactor_events WHERE run = $1 ORDER BY n DESC LIMIT 1) AS latest
+        UNION ALL
+        SELECT coalesce((
+            SELECT n FROM effactor_events WHERE run = $1 AND n = low + (width + 1) / 2 AND at <= $4
+        ), low), width / 2
+        FROM search WHERE width > 0
+    ) SELECT max(low) FROM search
+)"""
 # The event that has ended the attempt before the pause $2, whose branch is $3. Mostly that event
 # has begun the pause. But the attempt may first return a permit, or wait for its step to stop.
+# Other branches may have had any number of events since the pause began, so we skip those.
 _READ_END_OF_ATTEMPT: Final = f"""
     SELECT run, n, kind, what, substr(body, 1, 200), detail, CAST($3 AS text)
     FROM effactor_events AS outcome
-    WHERE run = $1 AND kind <> 'stopped' AND CASE
+    WHERE run = $1 AND n <= {_LAST_EVENT_UNTIL} AND kind <> 'stopped' AND CASE
         WHEN {{POSITION}}(reaction, '"position":"' || $2 || '"') > 0
             OR kind IN ('step', 'timeout') AND rtrim(key, '{digits}') = $3
-        THEN NOT {_RETURNS_PERMIT} ELSE false
+        THEN CASE WHEN detail = '{FAILED}' THEN true ELSE NOT {_RETURNS_PERMIT} END
+        ELSE false
     END
     ORDER BY n DESC LIMIT 1
 """  # noqa: S608 - of constants
@@ -113,15 +132,29 @@ def read_failed_attempts(waits: Mapping[str, str | None]) -> Transaction[dict[st
         next_pauses = {run: own.pop(0) for run, own in pauses.items() if own and run not in failed}
         if not next_pauses:
             return failed
-        values = [(run, pause, branch_of(pause)) for run, pause in next_pauses.items()]
+        values = [
+            (run, pause.position, branch_of(pause.position), _start_of(pause) + _ROUNDING)
+            for run, pause in next_pauses.items()
+        ]
         for row in (yield from execute_many(_READ_END_OF_ATTEMPT, values)):
             attempt = readable(LastAttempt(*row))
             if attempt.is_timeout or attempt.detail == FAILED:
                 failed[attempt.run] = attempt
 
 
-def _pauses_in(encoded: str | None) -> list[str]:
+def _pauses_in(encoded: str | None) -> list[RunWait]:
     if encoded is None or PAUSE not in encoded:
         return []
-    positions = [wait.position for wait in waits_in(encoded)]
-    return [position for position in positions if PAUSE in position and position.isprintable()]
+    waits = waits_in(encoded)
+    return [wait for wait in waits if PAUSE in wait.position and wait.position.isprintable()]
+
+
+def _start_of(pause: RunWait) -> float:
+    """Return when *pause* began, or infinity if that is unknown. Only its text has its duration."""
+    try:
+        seconds = float(pause.text.removeprefix("timer ").removesuffix(" s"))
+    except ValueError:
+        return math.inf
+    if pause.due is None or not math.isfinite(seconds):
+        return math.inf
+    return pause.due - seconds
