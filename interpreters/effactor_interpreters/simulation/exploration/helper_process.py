@@ -21,15 +21,14 @@ import pickle
 import signal
 import sys
 import traceback
-import warnings
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack
 
 # Bind these functions now, because a test may have mocked them when we need to end a process.
-from os import _exit, kill, read, waitpid
+from os import _exit, read
 from typing import TYPE_CHECKING, BinaryIO, NamedTuple, NoReturn
 
 from effactor_interpreters.hosts.exit_status import describe_exit
-from effactor_interpreters.simulation.internals.forking import isolate_child
+from effactor_interpreters.simulation.internals.forking import ForkedChild, isolate_child
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -53,8 +52,7 @@ class HelperProcess[Item]:
     """
 
     def __init__(self, items: Iterator[Item], ending: ExitStack) -> None:
-        self._status: int | None = None
-        # Defer signals, so that none arrives between the fork and the registration of `_stop`, or
+        # Defer signals, so that none arrives between the fork and the registration of `stop`, or
         # in a child that still has the handlers of its parent.
         mask = signal.pthread_sigmask(signal.SIG_BLOCK, signal.valid_signals())
         try:
@@ -62,10 +60,8 @@ class HelperProcess[Item]:
                 self._results, sender = _pipe(ending, childs_ends)
                 # Nobody writes to this pipe. The child reads from it to learn of our end.
                 lifeline, _ = _pipe(childs_ends, ending)
-                self._pid = _fork()
-                if not self._pid:
-                    _serve(items, sender, lifeline.fileno(), mask)
-                ending.callback(self._stop)
+                self._child = ForkedChild(lambda: _serve(items, sender, lifeline.fileno(), mask))
+                ending.callback(self._child.stop)
         except OSError as error:
             raise ChildProcessError(
                 f"cannot start a process for the search: {error.strerror}; use fewer processes"
@@ -78,7 +74,7 @@ class HelperProcess[Item]:
         try:
             item: Item | _Crash = pickle.load(self._results)  # noqa: S301 - from our own child
         except EOFError, pickle.UnpicklingError:
-            self._stop()
+            self._child.stop()
             raise self._loss() from None
         if isinstance(item, _Crash):
             raise ChildProcessError(
@@ -88,29 +84,15 @@ class HelperProcess[Item]:
 
     def check_alive(self) -> None:
         """Raise `ChildProcessError` if the child has died."""
-        self._reap(os.WNOHANG)
-        if self._status is not None:
+        if self._child.exit_status() is not None:
             raise self._loss()
 
     def _loss(self) -> ChildProcessError:
+        end = describe_exit(self._child.exit_status() or 0)
         return ChildProcessError(
-            f"a process of the search {describe_exit(self._status or 0)}, so the search has no "
-            "result; start it again, or use one process"
+            f"a process of the search {end}, so the search has no result; start it again, or use "
+            "one process"
         )
-
-    def _stop(self) -> None:
-        if self._status is None:  # otherwise another process may have its id by now
-            with suppress(ProcessLookupError):
-                kill(self._pid, signal.SIGKILL)
-            self._reap(0)
-
-    def _reap(self, options: int) -> None:
-        try:
-            pid, status = waitpid(self._pid, options)
-        except ChildProcessError:  # SIGCHLD is ignored, so the system has discarded the status
-            self._status = 0
-        else:
-            self._status = os.waitstatus_to_exitcode(status) if pid else None
 
 
 def _pipe(closes_reader: ExitStack, closes_writer: ExitStack) -> tuple[BinaryIO, BinaryIO]:
@@ -119,14 +101,6 @@ def _pipe(closes_reader: ExitStack, closes_writer: ExitStack) -> tuple[BinaryIO,
         closes_reader.enter_context(os.fdopen(reader, "rb")),
         closes_writer.enter_context(os.fdopen(writer, "wb")),
     )
-
-
-def _fork() -> int:
-    with warnings.catch_warnings():
-        # Python warns about forking a process with threads, which each worker of pytest-xdist has.
-        # The child does not need those threads, because each run starts its own.
-        warnings.simplefilter("ignore", DeprecationWarning)
-        return os.fork()
 
 
 def _serve(

@@ -1,4 +1,4 @@
-"""Cut a forked child process off from the sockets, pipes, files and objects of its parent."""
+"""Fork a child, cut it off from the sockets, files and objects of its parent, and end it."""
 
 from __future__ import annotations
 
@@ -7,13 +7,55 @@ import os
 import signal
 import stat
 import sys
+import warnings
 from contextlib import suppress
+
+# Bind these functions now, because a test may have mocked them when we need to end a process.
+from os import _exit, kill, waitpid
 from typing import TYPE_CHECKING, Final
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Callable, Iterator
 
 _FILES: Final = frozenset((stat.S_IFREG, stat.S_IFDIR, stat.S_IFCHR))
+
+
+class ForkedChild:
+    """A copy of this process that calls *serve*, and never returns into its parent's code."""
+
+    def __init__(self, serve: Callable[[], None]) -> None:
+        self._status: int | None = None
+        with warnings.catch_warnings():
+            # Python warns about forking a process with threads, which each worker of pytest-xdist
+            # has. The child does not need those threads, because each simulation starts its own.
+            warnings.simplefilter("ignore", DeprecationWarning)
+            self._pid = os.fork()
+        if not self._pid:
+            try:
+                serve()
+            finally:
+                _exit(0)
+
+    def exit_status(self, *, waits: bool = False) -> int | None:
+        """Return the child's exit status, or None while it runs."""
+        if self._status is None:
+            try:
+                pid, status = waitpid(self._pid, 0 if waits else os.WNOHANG)
+            except ChildProcessError:  # SIGCHLD is ignored, so the system has discarded the status
+                self._status = 0
+            else:
+                self._status = os.waitstatus_to_exitcode(status) if pid else None
+        return self._status
+
+    def send_signal(self, number: int) -> None:
+        if self._status is None:  # otherwise another process may have its id by now
+            with suppress(ProcessLookupError):
+                kill(self._pid, number)
+
+    def stop(self) -> None:
+        """Kill the child, and wait until it has exited."""
+        self.send_signal(signal.SIGKILL)
+        self.exit_status(waits=True)
 
 
 def isolate_child(kept: set[int], *, may_change_files: bool) -> None:

@@ -31,15 +31,14 @@ from itertools import count
 from math import ceil
 from multiprocessing import Pipe
 
-# Bind these functions now, because a test may have mocked them when we need to stop a child.
-from os import kill, waitpid
+# Bind this function now, because a test may have mocked it when we need to stop a child.
 from time import sleep
 from typing import TYPE_CHECKING, Any, Final, Generic, TypeVar, override
 from weakref import WeakValueDictionary
 
 from effactor._internal.context_managers import contextmanager
 from effactor_interpreters.hosts.exit_status import describe_exit
-from effactor_interpreters.simulation.internals.forking import isolate_child
+from effactor_interpreters.simulation.internals.forking import ForkedChild, isolate_child
 from effactor_interpreters.testing.races.comparing.blocked_sockets import real_sockets
 
 if TYPE_CHECKING:
@@ -129,21 +128,10 @@ class ChildProcess(Generic[Given, Message]):
         self, work: Callable[[Given, Callable[[Message], None]], None], timeout: float
     ) -> None:
         self._timeout = timeout
-        self._exit_status: int | None = None
         with real_sockets():
             self._pipe, theirs = Pipe()
-        with theirs, uninterrupted(), warnings.catch_warnings():
-            # Python warns about forking a multi-threaded process. The child does not need the
-            # parent's threads, because the simulator starts new ones.
-            warnings.simplefilter("ignore", DeprecationWarning)
-            self._pid = os.fork()
-            if not self._pid:
-                try:
-                    _serve(theirs, work)
-                finally:
-                    # `_serve` normally exits the process itself, but SIGTERM can interrupt it just
-                    # before it does.
-                    os._exit(0)
+        with theirs, uninterrupted():
+            self._child = ForkedChild(partial(_serve, theirs, work))
         with suppress(EOFError, OSError):  # if the child has died, `run` will report it
             if self._pipe.poll(timeout):
                 # This message means that the child has released its inherited sockets and file
@@ -197,33 +185,24 @@ class ChildProcess(Generic[Given, Message]):
     def _wait_for_exit(self) -> int | None:
         """Return the child's exit status, or None if it still runs after the grace period."""
         for _ in range(ceil(self._timeout * _GRACE_SHARE / _POLL_INTERVAL)):
-            if self._exit_status is not None:
+            if self._child.exit_status() is not None:
                 break
-            pid, status = waitpid(self._pid, os.WNOHANG)
-            if pid:
-                self._exit_status = os.waitstatus_to_exitcode(status)
-            else:
-                sleep(_POLL_INTERVAL)
-        return self._exit_status
+            sleep(_POLL_INTERVAL)
+        return self._child.exit_status()
 
     def close(self) -> None:
         """Terminate the child process, and wait until it has exited.
 
         The child gets a short grace period to stop its own child and close its connections.
         """
-        if self._exit_status is None:  # otherwise another process may have its id by now
-            self._terminate()
-        self._pipe.close()
-
-    def _terminate(self) -> None:
-        kill(self._pid, signal.SIGTERM)
+        self._child.send_signal(signal.SIGTERM)
         # Reading fails once the child has exited, which may happen in the middle of a message.
         with suppress(EOFError, OSError):
             self._pipe.send_bytes(_NO_MORE_JOBS)
             while self._pipe.poll(self._timeout * _GRACE_SHARE):
                 self._pipe.recv_bytes()
-        kill(self._pid, signal.SIGKILL)
-        waitpid(self._pid, 0)
+        self._child.stop()
+        self._pipe.close()
 
 
 def _serve(pipe: Connection, work: Callable[[Given, Callable[[Message], None]], None]) -> None:
