@@ -514,6 +514,6 @@ def test_a_crash_that_falls_on_the_start_of_a_thread_is_an_ordinary_crash() -> N
         token = f"crash-3.{offset}-down-0-seed-0"
         verdict = crash_sweep(with_two_tasks(), lambda: False, token=token)
         assert str(verdict).startswith("AssertionError: check returned False")
-        assert sys.getprofile() is None
+        assert "effactor" not in map(sys.monitoring.get_tool, range(6))
         crashes.append(str(verdict))
     assert any("died while a step ran in a thread" in each for each in crashes)

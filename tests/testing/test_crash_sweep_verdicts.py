@@ -356,7 +356,7 @@ def test_it_audits_a_program_without_a_source_file() -> None:
 @pytest.mark.search
 def test_the_sweep_puts_back_all_that_it_has_replaced() -> None:
     def replaced() -> list[object]:
-        return [hash, sys.gettrace(), sys.getprofile()]
+        return [hash, sys.gettrace(), sys.getprofile(), *map(sys.monitoring.get_tool, range(6))]
 
     before = replaced()
     crash_sweep(uses(lambda: None))

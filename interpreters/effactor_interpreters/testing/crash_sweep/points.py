@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING, Final, NamedTuple, TypeVar, final
 from effactor._internal.context_managers import contextmanager
 from effactor_interpreters.simulation.servers.requests import DatabaseRequest
 from effactor_interpreters.testing.crash_sweep.awaits import AwaitWatcher
-from effactor_interpreters.testing.crash_sweep.hooks import profiled
 from effactor_interpreters.testing.crash_sweep.trials import AFTER, BEFORE, RunMoment
 from effactor_interpreters.testing.crash_sweep.world import Change
 
@@ -154,16 +153,16 @@ class PointCounter:
         self._watching.close()
 
     def _watch_awaits_if_needed(self) -> None:
-        """Install the profiling hook that detects awaits, if the upcoming crash points need it.
+        """Begin to watch awaits, if the upcoming crash points need it.
 
-        We install the hook as late as possible, because it slows down every function call.
+        We begin as late as possible, because watching slows down every coroutine.
         """
         number = self.moment.transaction
         is_near = any(each.is_in_step and each.transaction == number for each in self._planned)
         will_list = self._lists and all(each.transaction <= number for each in self._planned)
         if not self._is_watching and (is_near or will_list):
             self._is_watching = True
-            self._watching.enter_context(profiled(self._watcher.on_profile_event))
+            self._watching.enter_context(self._watcher.watching())
 
     def _pass_transaction(self, when: str, *, is_waiting: bool) -> None:
         changes = self._changes or [Change("status of a run")]
