@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from functools import cached_property, lru_cache
 from keyword import iskeyword
-from types import BuiltinFunctionType, FunctionType, MemberDescriptorType
+from types import BuiltinFunctionType, FunctionType, MappingProxyType, MemberDescriptorType
 from typing import TYPE_CHECKING, Any, Final, override
 
 from effactor._internal.declared import NO_DEFAULT
@@ -38,6 +38,7 @@ NOT_STATE: Final = frozenset(
 _OBJECT_OF_ATTRIBUTE_ERROR: Final = vars(AttributeError)["obj"]
 # The methods that these packages give to a class say nothing about its undeclared attributes.
 _LIBRARIES: Final = frozenset({"attr", "dataclasses", "pydantic", "uuid"})
+_NO_VARIABLES: Final = MappingProxyType[str, Any]({})
 _IMMUTABLE_TYPE: Final = 1 << 8  # `Py_TPFLAGS_IMMUTABLETYPE`, which only C types have
 
 
@@ -71,6 +72,18 @@ def slots_of(cls: Any) -> Mapping[str, MemberDescriptorType]:
     """
     members = members_of(cls)
     return {name: each for name, each in members.items() if type(each) is MemberDescriptorType}
+
+
+def variables_of(value: object) -> Mapping[str, Any]:
+    """Return the `__dict__` of *value*, or an empty one.
+
+    Unlike `getattr` and `vars`, this runs no `__getattr__`, and loads no lazy module.
+    """
+    try:
+        variables: Mapping[str, Any] = object.__getattribute__(value, "__dict__")
+    except AttributeError:
+        return _NO_VARIABLES
+    return variables
 
 
 def caches_hash(cls: Any) -> bool:

@@ -35,6 +35,7 @@ from types import (
 )
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
 
+from effactor._internal.attributes import variables_of
 from effactor._internal.fields import fields
 from effactor._internal.lazy_imports import resolving
 from effactor._internal.module_names import importable_module, module_of
@@ -234,7 +235,7 @@ class StepCatalog:
 
     def _attributes_of(self, target: object, path: str | None) -> Iterator[_Mention]:
         cls = class_of(target)
-        attributes = _variables(target)
+        attributes = variables_of(target)
         yield _Mention(attributes.get("__wrapped__"), None, is_only_called=True)
         if cls is SimpleNamespace or self._is_user_module(cls.__module__):
             yield _Mention(cls, None, is_only_called=True)
@@ -247,7 +248,7 @@ class StepCatalog:
             return False
         if module == "__main__" or module in self._modules:
             return True
-        file = _variables(sys.modules.get(module)).get("__file__")
+        file = variables_of(sys.modules.get(module)).get("__file__")
         return type(file) is str and is_user_file(file)
 
 
@@ -262,15 +263,6 @@ def _identity(value: Any) -> object:
 
 def _is_private_method(value: Any) -> bool:
     return type(value) is MethodType and getattr(value, "__name__", "_").startswith("_")
-
-
-def _variables(scope: object) -> Mapping[str, Any]:
-    """Return the attributes of an object, without running a property or loading a lazy module."""
-    try:
-        variables: Mapping[str, Any] = object.__getattribute__(scope, "__dict__")
-    except AttributeError:
-        return {}
-    return variables
 
 
 def _defined_name(value: Any) -> str | None:
@@ -290,7 +282,7 @@ def _defined_name(value: Any) -> str | None:
 def _member(scope: Any, name: str) -> object:
     """Return an attribute of a module or a class; `_ABSENT` for other objects."""
     if issubclass(type(scope), ModuleType):
-        return resolving(_variables(scope)).get(name, _ABSENT)
+        return resolving(variables_of(scope)).get(name, _ABSENT)
     if not issubclass(type(scope), type):
         return _ABSENT
     member = inspect.getattr_static(scope, name, _ABSENT)

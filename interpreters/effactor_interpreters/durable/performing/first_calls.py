@@ -30,6 +30,7 @@ from contextlib import suppress
 from dataclasses import is_dataclass
 from typing import TYPE_CHECKING, Any, cast, final
 
+from effactor._internal.attributes import variables_of
 from effactor._internal.quoting import quoted
 from effactor._steps.begun_calls import some_of
 from effactor._steps.checkpoints import CheckpointId, agent_run_of
@@ -211,5 +212,4 @@ def _parts_of(value: object) -> Iterable[object]:
         return cast("Iterable[object]", value)
     # A graph's state may be a dataclass, like a request, or a model of pydantic.
     is_record = is_dataclass(type(value)) or hasattr(type(value), "model_fields")
-    attributes: dict[str, object] = getattr(value, "__dict__", {}) if is_record else {}
-    return attributes.values()
+    return variables_of(value).values() if is_record else ()

@@ -16,6 +16,8 @@ from functools import partial
 from types import FunctionType
 from typing import TYPE_CHECKING, cast, final
 
+from effactor._internal.attributes import variables_of
+
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
 
@@ -92,10 +94,6 @@ def _parts_of(value: object) -> Mapping[object, object] | None:
 def _are_equal(first: object, second: object) -> bool:
     try:
         # An `__eq__` may compare only some attributes, such as a name but not the credentials.
-        return bool(first == second) and _attributes_of(first) == _attributes_of(second)
+        return bool(first == second) and variables_of(first) == variables_of(second)
     except Exception:  # from an `__eq__`, such as that of an array of NumPy
         return False
-
-
-def _attributes_of(value: object) -> object:
-    return getattr(value, "__dict__", None)

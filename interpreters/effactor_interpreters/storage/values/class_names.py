@@ -24,6 +24,7 @@ from typing import Any, Final, TypeVar, final
 from urllib.parse import quote, unquote
 from weakref import WeakKeyDictionary
 
+from effactor._internal.attributes import variables_of
 from effactor._internal.module_names import (
     importable_module,
     is_effactor_module,
@@ -188,7 +189,7 @@ def is_loaded(module: str) -> bool:
     # A module is in `sys.modules` while it is still being executed, and only the private attribute
     # `_initializing` tells. Should Python rename it, such a module counts as loaded, so a run gets
     # stuck and never takes a wrong turn. This can go when importlib has a public test. See
-    # `_load_unlocked` in: https://github.com/python/cpython/blob/v3.11.17/Lib/importlib/_bootstrap.py
+    # `_load_unlocked` in: https://github.com/python/cpython/blob/v3.14.8/Lib/importlib/_bootstrap.py
     return not getattr(_variables(found).get("__spec__"), "_initializing", False)
 
 
@@ -278,11 +279,7 @@ def variable_at(name: str) -> object:
 
 
 def _variables(scope: object) -> Mapping[str, object]:
-    if not issubclass(type(scope), type | ModuleType):
-        return {}
-    # Avoid `getattr` and `vars`, which would make a lazy module load itself.
-    variables: Mapping[str, object] = object.__getattribute__(scope, "__dict__")
-    return variables
+    return variables_of(scope) if issubclass(type(scope), type | ModuleType) else {}
 
 
 def _member(scope: Any, name: str) -> object:

@@ -25,6 +25,7 @@ from operator import is_
 from types import CellType, FunctionType, ModuleType, SimpleNamespace
 from typing import Any, Final, TypeAlias
 
+from effactor._internal.attributes import variables_of
 from effactor._internal.quoting import class_of
 from effactor_interpreters.fibers.diagnosis.user_code import is_user_file
 from effactor_interpreters.simulation.exploration.trials import without_gc
@@ -99,19 +100,12 @@ def _holders_of_user() -> list[_Holder]:
         elif issubclass(kind, tuple):
             pending += each
         elif kind is SimpleNamespace or _has_variables(kind, modules):
-            pending.append(_attributes_of(each))
+            pending.append(variables_of(each))
         elif kind is _CACHED_FUNCTION:
             pending += _results_cached_by(each)
         elif not is_in_library and _is_class_of_library(kind):
-            of_libraries.append(_attributes_of(each))
+            of_libraries.append(variables_of(each))
     return holders
-
-
-def _attributes_of(instance: object) -> object:
-    """Return an instance's `__dict__`, or None if it has only slots."""
-    with suppress(AttributeError):
-        return object.__getattribute__(instance, "__dict__")
-    return None
 
 
 def _results_cached_by(function: object) -> list[object]:
