@@ -214,7 +214,7 @@ def _other(value: object, _ancestors: Ancestors) -> str:
     cls = class_of(value)
     class_name = str(cls.__qualname__)
     name: object = getattr(value, "__qualname__", None)
-    # Since Python 3.14 each union has the name "Union", which would hide its members.
+    # Each union has the name "Union", which would hide its members.
     if isinstance(name, str) and cls is not UnionType:
         return name  # a function, a class, or a decorator's wrapper
     repr_method: object = cls.__repr__

@@ -541,7 +541,7 @@ def names_in_repr(cls: Any) -> tuple[str, ...] | None:
     # We rely on implementation details until the libraries offer a public test. If a detail
     # changes, we treat the repr as hand-written. See `__create_fn__`, "<attrs generated",
     # "_guard_repr" and `__repr_args__` in:
-    # https://github.com/python/cpython/blob/v3.11.17/Lib/dataclasses.py
+    # https://github.com/python/cpython/blob/v3.14.8/Lib/dataclasses.py
     # https://github.com/python-attrs/attrs/blob/26.2.0/src/attr/_make.py
     # https://github.com/pydantic/pydantic/blob/v2.14.4/pydantic/main.py
     if "__create_fn__" in getattr(getattr(method, "__wrapped__", method), "__qualname__", ""):

@@ -56,6 +56,11 @@ def test_a_name_that_is_gone_stops_each_simulation(monkeypatch: pytest.MonkeyPat
 
 
 @pytest.mark.usefixtures("unchecked")
+def test_the_policies_of_event_loops_are_optional(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.delattr(asyncio.events, "_BaseDefaultEventLoopPolicy")
+    assert REQUIREMENTS.problems() == []
+
+
 def test_a_function_with_other_parameters_is_named(monkeypatch: pytest.MonkeyPatch) -> None:
     def run(handle: object, loop: object) -> None: ...
 
@@ -153,4 +158,4 @@ def test_each_private_name_that_is_used_is_checked(names_of_asyncio: set[str]) -
     checked = {
         name for each in REQUIREMENTS.names for name in (each.name, each.owner.split(":")[-1])
     }
-    assert used - checked == set()
+    assert used - checked == {"_BaseDefaultEventLoopPolicy"}  # Python 3.16 is to remove it

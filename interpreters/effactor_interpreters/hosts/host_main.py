@@ -51,7 +51,7 @@ def main(pickles_fd: str, buffers_fd: str) -> None:
     IMPORTING_MAIN.set()
     # `spawn.prepare` is undocumented. We need it until Python has a public way to import the
     # parent's main module:
-    # https://github.com/python/cpython/blob/v3.11.17/Lib/multiprocessing/spawn.py
+    # https://github.com/python/cpython/blob/v3.14.8/Lib/multiprocessing/spawn.py
     spawn.prepare(json.loads(main_module))
     IMPORTING_MAIN.clear()
     with asyncio.Runner() as runner:

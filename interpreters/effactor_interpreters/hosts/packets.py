@@ -8,7 +8,7 @@ correct.
 
 The trick can go once pickle offers `bytes` and `bytearray` to `buffer_callback`. It relies on the
 behavior of `_Framer.write_large_bytes`:
-https://github.com/python/cpython/blob/v3.11.17/Lib/pickle.py
+https://github.com/python/cpython/blob/v3.14.8/Lib/pickle.py
 
 Invariant: changing a value does not affect a packet made from it, unless `borrows` was set.
 

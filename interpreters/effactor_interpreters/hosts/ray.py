@@ -57,7 +57,7 @@ from effactor_interpreters.runtime.state.system import System
 
 # This use of a private name can be removed once Python has a public way to run the exit hooks
 # without exiting:
-# https://github.com/python/cpython/blob/002b033792a4fc5a74d44eb7d873d6758faaa033/Modules/atexitmodule.c
+# https://github.com/python/cpython/blob/v3.14.8/Modules/atexitmodule.c
 _ATEXIT: Final = PrivateNames("RayHosts", PYTHON, Defined("atexit", "_run_exitfuncs"))
 
 

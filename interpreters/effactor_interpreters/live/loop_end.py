@@ -21,7 +21,7 @@ class LoopEndWatcher:
     `asyncio.run` closes all asynchronous generators just before it closes the loop. So we keep a
     suspended generator, whose `finally` shuts the system down while handlers can still clean up.
     The generator can be removed if asyncio ever gets such a callback. See `Runner.close` in:
-    https://github.com/python/cpython/blob/v3.11.17/Lib/asyncio/runners.py
+    https://github.com/python/cpython/blob/v3.14.8/Lib/asyncio/runners.py
 
     If a loop is closed without `loop.shutdown_asyncgens()`, we only notice during garbage
     collection. The waiting handlers are then closed, and cannot await anything.

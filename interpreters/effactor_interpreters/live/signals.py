@@ -68,7 +68,7 @@ def listen_to_signals(system: System, callback: Callable[[str], object]) -> Gene
 def _install_handlers() -> None:
     # We can't use `loop.add_signal_handler` because it is currently missing on Windows and does not
     # restore the previous handler:
-    # https://github.com/python/cpython/blob/v3.11.17/Lib/asyncio/unix_events.py
+    # https://github.com/python/cpython/blob/v3.14.8/Lib/asyncio/unix_events.py
     for number in _SIGNALS:
         _previous_handlers[number] = signal.signal(number, _on_signal)
 

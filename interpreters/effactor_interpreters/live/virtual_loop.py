@@ -19,9 +19,9 @@ from effactor._internal.private_names import PYTHON, PrivateNames, Used
 Ts = TypeVarTuple("Ts")
 
 # asyncio fires the timers that are due before `time() + _clock_resolution`. Its nanosecond vanishes
-# in that sum after 200 days, and a clock that stands still then never fires a timer. We can stop
-# setting it if asyncio also fires the timers that are due exactly now. See `_run_once` in:
-# https://github.com/python/cpython/blob/v3.11.17/Lib/asyncio/base_events.py
+# in that sum after 200 days, and a clock that stands still then never fires a timer. Python 3.15.1
+# has fixed that, so we can stop setting it once we require that version. See `_run_once` in:
+# https://github.com/python/cpython/blob/v3.14.8/Lib/asyncio/base_events.py
 _ASYNCIO: Final = PrivateNames(
     "worker(eager=True)", PYTHON, Used("asyncio.base_events:BaseEventLoop", "_clock_resolution")
 )

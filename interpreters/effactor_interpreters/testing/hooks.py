@@ -130,7 +130,7 @@ def pytest_fixture_setup(fixturedef: pytest.FixtureDef[object]) -> Generator[Non
         return (yield)
     # `closing` keeps the fixture's exception away from `contextmanager`, which would assign to its
     # `__traceback__`, and thereby replace an exception that is a frozen dataclass with another:
-    # https://github.com/python/cpython/blob/v3.11.7/Lib/contextlib.py
+    # https://github.com/python/cpython/blob/v3.14.8/Lib/contextlib.py
     with closing(ExitStack()) as stack:
         stack.enter_context(without_complaints())
         return (yield)

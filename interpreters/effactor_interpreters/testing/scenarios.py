@@ -7,7 +7,7 @@ them.
 
 `run_test_case` checks unittest's private names. They can go when `IsolatedAsyncioTestCase` has a
 public way to replace its `asyncio.Runner`:
-https://github.com/python/cpython/blob/v3.11.17/Lib/unittest/async_case.py
+https://github.com/python/cpython/blob/v3.14.8/Lib/unittest/async_case.py
 """
 
 from __future__ import annotations

@@ -12,7 +12,7 @@ Rejected: looking for tasks and connections in the fixture's value. Many tests d
 the pools of database drivers do work in a simulation.
 
 asyncio has no hook for either event, so we patch its classes. The patches can go if it gets one:
-https://github.com/python/cpython/blob/v3.11.17/Lib/asyncio/selector_events.py
+https://github.com/python/cpython/blob/v3.14.8/Lib/asyncio/selector_events.py
 """
 
 from __future__ import annotations

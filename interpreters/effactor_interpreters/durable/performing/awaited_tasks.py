@@ -6,8 +6,8 @@ happen one after the other, as if they were made by the step itself.
 This module reads asyncio's private `Task._fut_waiter` and `_GatheringFuture._children`. Without
 them, every other task counts as working, so a repeated step becomes stuck later. That does not
 justify an error, so we have no `PrivateNames` for them, only a test that runs on the newest Python.
-They can go once every supported Python has a public way to see what a task is waiting for:
-https://github.com/python/cpython/blob/v3.11.17/Lib/asyncio/tasks.py
+They can go once asyncio shows what a task waits for. Its call graph shows only the opposite:
+https://github.com/python/cpython/blob/v3.14.8/Lib/asyncio/tasks.py
 """
 
 from __future__ import annotations

@@ -69,7 +69,7 @@ class TaskDriver(Driver):
         elif not task.done():
             # The loop is closed, so we cannot cancel the task. Silence the "Task was destroyed but
             # it is pending" message. Use a public switch if `Task.__del__` ever gets one:
-            # https://github.com/python/cpython/blob/v3.11.17/Lib/asyncio/tasks.py
+            # https://github.com/python/cpython/blob/v3.14.8/Lib/asyncio/tasks.py
             task._log_destroy_pending = False
             task.get_coro().close()
 

@@ -689,8 +689,8 @@ def _awaits(driver: Driver, task: object) -> bool:
     """Return whether the suspended handler in *driver* is waiting for *task*.
 
     This reads the private `Task._fut_waiter` and `_GatheringFuture._children`. We can stop using
-    them once every supported Python has a public way to see what a task is waiting for.
-    https://github.com/python/cpython/blob/v3.11.17/Lib/asyncio/tasks.py
+    them once asyncio shows what a task waits for. Its call graph shows only who waits for a task.
+    https://github.com/python/cpython/blob/v3.14.8/Lib/asyncio/tasks.py
     """
     waiting: object = driver.waiting
     if waiting is None:

@@ -60,7 +60,7 @@ SQLITE_IN_WRONG_THREAD: Final = "objects created in a thread"
 """Part of the message of `sqlite3` for a connection that another thread has opened.
 
 We must match the message until this error gets an exception class of its own. It comes from:
-https://github.com/python/cpython/blob/001ef4600f5ab2e1d7825ddbc0f253377c234d7e/Modules/_sqlite/connection.c
+https://github.com/python/cpython/blob/v3.14.8/Modules/_sqlite/connection.c
 """
 
 OPEN_IN_ON_STARTED: Final = (

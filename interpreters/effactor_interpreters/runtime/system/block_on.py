@@ -255,7 +255,7 @@ class OwnLoop(Part):
         """Shut down gracefully. As under `serve`, only a second Ctrl-C drops the waiting work."""
         system = self._system
         # Python has kept the exception that has ended `main`.
-        is_interrupted = isinstance(getattr(sys, "last_value", None), KeyboardInterrupt)
+        is_interrupted = isinstance(getattr(sys, "last_exc", None), KeyboardInterrupt)
         while True:
             try:
                 _await_in_task(system, partial(self._join_last_shutdown, shut_down))

@@ -3,7 +3,7 @@
 `ThreadPoolExecutor` does neither. Before Python calls the functions of `atexit`, it waits for all
 threads of these executors, and makes them refuse further work. So a graceful shutdown at exit could
 run no handler, and a handler that hangs would keep the process alive. See `_python_exit` in:
-https://github.com/python/cpython/blob/v3.11.17/Lib/concurrent/futures/thread.py
+https://github.com/python/cpython/blob/v3.14.8/Lib/concurrent/futures/thread.py
 
 Invariant: a thread ends only with its executor, and not while it is idle. Otherwise an object that
 belongs to one thread, such as a `sqlite3` connection, would break at a random moment.

@@ -9,8 +9,8 @@ code holds the lock of a future or of `logging`, or if the loop does not respond
 returns quickly pays nothing.
 
 Those locks have no public names. If they change, the time limit still ends the wait.
-https://github.com/python/cpython/blob/v3.11.17/Lib/concurrent/futures/_base.py
-https://github.com/python/cpython/blob/v3.11.17/Lib/logging/__init__.py
+https://github.com/python/cpython/blob/v3.14.8/Lib/concurrent/futures/_base.py
+https://github.com/python/cpython/blob/v3.14.8/Lib/logging/__init__.py
 
 Rejected: refusing each call in a signal handler. `block_on(system.shutdown())` is a natural one.
 """

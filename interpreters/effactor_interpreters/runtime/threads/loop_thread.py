@@ -153,7 +153,7 @@ class LoopThread:
             if self._loop is None:
                 _refuse_gevent()
                 loop = (self._new_loop or asyncio.SelectorEventLoop)()
-                # Use an empty context. Since Python 3.14, the thread could inherit the first
+                # Use an empty context. The thread could inherit the first
                 # caller's context variables.
                 serve = partial(Context().run, _serve, loop, self._at_end)
                 threading.Thread(target=serve, name="effactor-client", daemon=True).start()
@@ -254,8 +254,8 @@ async def outcome_of(function: Callable[[], Awaitable[A]]) -> Succeeded[A] | Die
     """Await *function*, and return its result or exception as a value.
 
     If we raised the exception, `SystemExit` would end the event loop, although it is meant for the
-    caller. And asyncio's `_convert_future_exc` would replace some types, such as `TimeoutError`:
-    https://github.com/python/cpython/blob/v3.11.17/Lib/asyncio/futures.py
+    caller. And asyncio's `_convert_future_exc` would replace two errors of `concurrent.futures`:
+    https://github.com/python/cpython/blob/v3.14.8/Lib/asyncio/futures.py
     """
     try:
         return Succeeded(await function())

@@ -152,11 +152,11 @@ def _described(name: str) -> str:
 def _outcome_of(name: str, function: Callable[[], object], world: World) -> _Outcome:
     """Call *function*, and return its result or exception as a value.
 
-    If we raised the exception, asyncio would replace some types, such as `TimeoutError`, while
-    passing it between futures.
+    If we raised the exception, asyncio would replace the `CancelledError` and the
+    `InvalidStateError` of `concurrent.futures` with its own, while passing it between futures.
 
     This wrapping can be removed once asyncio's `_convert_future_exc` keeps the original exception:
-    https://github.com/python/cpython/blob/v3.11.17/Lib/asyncio/futures.py
+    https://github.com/python/cpython/blob/v3.14.8/Lib/asyncio/futures.py
     """
     try:
         return Succeeded(_checked_result(name, function()))

@@ -14,7 +14,7 @@ of this module checks it.
 These private names can go once asyncio has public ways to swap the current task, and to look up the
 running loop without raising. See `_swap_current_task` and `_get_running_loop` in:
 https://github.com/python/cpython/blob/v3.14.0/Lib/asyncio/tasks.py
-https://github.com/python/cpython/blob/v3.11.17/Lib/asyncio/events.py
+https://github.com/python/cpython/blob/v3.14.8/Lib/asyncio/events.py
 """
 
 from __future__ import annotations

@@ -11,7 +11,7 @@ the lists of private names are checked only by our tests.
 
 They can go once asyncio lets a task know its timeouts. See `Timeout`, `CancelScope` and
 `TimerContext` in:
-https://github.com/python/cpython/blob/v3.11.17/Lib/asyncio/timeouts.py
+https://github.com/python/cpython/blob/v3.14.8/Lib/asyncio/timeouts.py
 https://github.com/agronholm/anyio/blob/4.17.0/src/anyio/_backends/_asyncio.py
 https://github.com/aio-libs/aiohttp/blob/v3.14.5/aiohttp/helpers.py
 

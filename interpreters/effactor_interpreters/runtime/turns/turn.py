@@ -410,7 +410,7 @@ class TurnTaker(Generic[S]):
         elif getattr(waited, "_asyncio_future_blocking", None):
             # `Future.__await__` sets this flag, and the task that waits for the future must clear
             # it. We need this for as long as the flag is part of asyncio's future protocol:
-            # https://github.com/python/cpython/blob/v3.11.17/Lib/asyncio/futures.py
+            # https://github.com/python/cpython/blob/v3.14.8/Lib/asyncio/futures.py
             waited._asyncio_future_blocking = False
             waited.add_done_callback(self._wake_up, context=self.variables)
         else:

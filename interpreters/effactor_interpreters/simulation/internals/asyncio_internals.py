@@ -9,26 +9,23 @@ Invariants:
 
 * No other module of `simulation` or `testing` names a private name of asyncio. The record of the
   current task, which the live runtime needs too, is in `runtime.turns.current_task`.
-* Each private name that this module uses is in `REQUIREMENTS`.
+* Each private name that this module uses is in `REQUIREMENTS`, unless it is optional.
 * This module can be imported even if a private name is missing, so that the check can name it.
 
 Rejected: falling back to something slower, as the live runtime does. Nothing public gives the same
 runs.
 
 Each name can go when asyncio offers a public equivalent. The names are defined in these files:
-https://github.com/python/cpython/blob/v3.11.17/Lib/asyncio/base_events.py
-https://github.com/python/cpython/blob/v3.11.17/Lib/asyncio/events.py
-https://github.com/python/cpython/blob/v3.11.17/Lib/asyncio/futures.py
-https://github.com/python/cpython/blob/v3.11.17/Lib/asyncio/locks.py
-https://github.com/python/cpython/blob/v3.11.17/Lib/asyncio/mixins.py
-https://github.com/python/cpython/blob/v3.11.17/Lib/asyncio/selector_events.py
-https://github.com/python/cpython/blob/v3.11.17/Lib/asyncio/sslproto.py
-https://github.com/python/cpython/blob/v3.11.17/Lib/asyncio/taskgroups.py
-https://github.com/python/cpython/blob/v3.11.17/Lib/asyncio/tasks.py
-
-Later Python versions added `_unix_server_sockets` and `_BaseDefaultEventLoopPolicy`:
-https://github.com/python/cpython/blob/v3.13.0/Lib/asyncio/unix_events.py
-https://github.com/python/cpython/blob/v3.14.0/Lib/asyncio/events.py
+https://github.com/python/cpython/blob/v3.14.8/Lib/asyncio/base_events.py
+https://github.com/python/cpython/blob/v3.14.8/Lib/asyncio/events.py
+https://github.com/python/cpython/blob/v3.14.8/Lib/asyncio/futures.py
+https://github.com/python/cpython/blob/v3.14.8/Lib/asyncio/locks.py
+https://github.com/python/cpython/blob/v3.14.8/Lib/asyncio/mixins.py
+https://github.com/python/cpython/blob/v3.14.8/Lib/asyncio/selector_events.py
+https://github.com/python/cpython/blob/v3.14.8/Lib/asyncio/sslproto.py
+https://github.com/python/cpython/blob/v3.14.8/Lib/asyncio/taskgroups.py
+https://github.com/python/cpython/blob/v3.14.8/Lib/asyncio/tasks.py
+https://github.com/python/cpython/blob/v3.14.8/Lib/asyncio/unix_events.py
 """
 
 from __future__ import annotations
@@ -64,7 +61,6 @@ _SELECTOR_LOOP: Final = "asyncio.selector_events:BaseSelectorEventLoop"
 _TRANSPORT: Final = "asyncio.selector_events:_SelectorTransport"
 _HANDLE: Final = "asyncio.events:Handle"
 _TASK: Final = "_asyncio:Task"
-_POLICY: Final = "_BaseDefaultEventLoopPolicy"
 
 _OF_UNIX_SERVERS: Final[list[Used]] = []
 if sys.platform != "win32":
@@ -77,7 +73,6 @@ REQUIREMENTS: Final = PrivateNames(
     PYTHON,
     Defined("asyncio", "_get_running_loop", arguments=0),
     Defined("asyncio", "_set_running_loop", arguments=1),
-    Defined("asyncio.events", _POLICY),
     # Private names of asyncio's callback handles.
     Defined(_HANDLE, "_callback"),
     Defined(_HANDLE, "_args"),
@@ -203,8 +198,8 @@ class RunningLoop(NamedTuple):
     task: object
 
 
-DEFAULT_POLICY: Final[object] = vars(asyncio.events).get(_POLICY)
-"""The default event loop policy class, which `asyncio.new_event_loop` uses."""
+LOOP_CREATOR: Final[object] = vars(asyncio.events).get("_BaseDefaultEventLoopPolicy", asyncio)
+"""The owner of the `new_event_loop` that creates loops. Python 3.16 is to remove the policies."""
 
 
 def switch_loop(loop: asyncio.AbstractEventLoop | None, task: object = None) -> RunningLoop:
@@ -212,8 +207,8 @@ def switch_loop(loop: asyncio.AbstractEventLoop | None, task: object = None) -> 
     outer = asyncio._get_running_loop()
     running = None if outer is None else current_tasks.get(outer)
     if running is not None:
-        # Unset the outer loop's current task. Since Python 3.14, no other loop in this thread can
-        # run a task while it is set.
+        # Unset the outer loop's current task. No other loop in this thread can run a task while
+        # it is set.
         del current_tasks[outer]
     asyncio._set_running_loop(loop)
     if task is not None:
@@ -461,7 +456,7 @@ def _drop_if_server_closed(accepted: socket, server: asyncio.Server | None) -> N
     asyncio drops such a connection too, because an assertion in `Server._attach` fails. But it
     leaves half a transport to the garbage collector, which warns during a later run. This can go
     when asyncio closes the socket itself:
-    https://github.com/python/cpython/blob/v3.11.7/Lib/asyncio/selector_events.py
+    https://github.com/python/cpython/blob/v3.14.8/Lib/asyncio/selector_events.py
     """
     if server is not None and not server.sockets:
         accepted.close()

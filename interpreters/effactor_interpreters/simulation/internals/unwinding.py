@@ -1,9 +1,9 @@
 """End a suspended coroutine at the end of a run, together with everything that it awaits.
 
 `coroutine.close()` is not enough. If an inner coroutine awaits in its cleanup, as the exit of most
-`async with` blocks does, Python raises `RuntimeError` in its caller and leaves it half run. Before
-3.13, `close()` does not reach an async generator at all. The garbage collector closes such
-leftovers later, without a loop or within another run, and prints their errors.
+`async with` blocks does, Python raises `RuntimeError` in its caller and leaves it half run. The
+garbage collector closes such leftovers later, without a loop or within another run, and prints
+their errors.
 
 So we end the innermost coroutine first, and its caller only after it has really ended. Each `await`
 in a cleanup raises `GeneratorExit` again.

@@ -1,7 +1,7 @@
 """Let `q` in the debugger end all runs of a search, wherever the breakpoint is.
 
 A debugger quits by raising an exception in the code that it has stopped: `BdbQuit`, pytest's
-`Exit`, or since Python 3.14 `SystemExit`. A supervisor or the test might catch that exception, and
+`Exit`, or `SystemExit`. A supervisor or the test might catch that exception, and
 a search would take it for a failure, whose reruns lead back to the breakpoint. So we intercept it
 where it leaves the debugger, in the dispatch methods of the base class of pdb and its relatives:
 https://docs.python.org/3/library/bdb.html#bdb.Bdb.dispatch_line
@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.simulation.internals.patches import Patches
     from effactor_interpreters.simulation.world.record import RunRecord
 
-_EVENTS: Final = ("line", "call", "return", "exception", "opcode")  # "opcode" since Python 3.13
+_EVENTS: Final = ("line", "call", "return", "exception", "opcode")
 
 
 class DebuggerQuit(KeyboardInterrupt):

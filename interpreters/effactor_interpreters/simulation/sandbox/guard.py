@@ -8,10 +8,10 @@ that a module has imported by itself, as in `from time import time`, is replaced
 
 Some of the patched objects have private names, which we check first. Each can go when Python offers
 a public hook for the same purpose:
-https://github.com/python/cpython/blob/v3.11.17/Lib/importlib/_bootstrap.py
-https://github.com/python/cpython/blob/v3.11.17/Lib/_weakrefset.py
-https://github.com/python/cpython/blob/v3.11.17/Lib/platform.py
-https://github.com/python/cpython/blob/v3.11.17/Lib/selectors.py
+https://github.com/python/cpython/blob/v3.14.8/Lib/importlib/_bootstrap.py
+https://github.com/python/cpython/blob/v3.14.8/Lib/_weakrefset.py
+https://github.com/python/cpython/blob/v3.14.8/Lib/platform.py
+https://github.com/python/cpython/blob/v3.14.8/Lib/selectors.py
 """
 
 from __future__ import annotations
@@ -125,7 +125,7 @@ def _ignore_wakeup_fd(_record: object, /, _fd: int, **_options: object) -> int:
     """Replace `signal.set_wakeup_fd`, which rejects a simulated socket.
 
     On Windows, the constructor of an event loop calls it:
-    https://github.com/python/cpython/blob/v3.11.17/Lib/asyncio/proactor_events.py
+    https://github.com/python/cpython/blob/v3.14.8/Lib/asyncio/proactor_events.py
     """
     return -1
 

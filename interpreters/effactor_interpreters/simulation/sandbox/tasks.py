@@ -200,7 +200,7 @@ def install_proxies(patches: Patches) -> None:
     """Make all tasks and futures, including subclasses, hash by a serial number.
 
     We need this as long as asyncio iterates over sets of tasks, as `TaskGroup` does:
-    https://github.com/python/cpython/blob/v3.11.17/Lib/asyncio/taskgroups.py
+    https://github.com/python/cpython/blob/v3.14.8/Lib/asyncio/taskgroups.py
     """
     kinds: list[Any] = [*Future.__subclasses__(), *Task.__subclasses__()]
     for kind in kinds:
@@ -339,8 +339,7 @@ class TaskLoop(NetworkLoop):
         name: Any = None,
         **options: Any,
     ) -> asyncio.Task[T]:
-        caller = sys._getframe(1)
-        file = caller.f_code.co_filename
+        file = sys._getframe(1).f_code.co_filename
         # If effactor itself creates a named task, use the name as the task's path (its id in
         # traces). These names are the same in every run.
         if name is not None and file.startswith(EFFACTOR_FOLDERS):
@@ -350,10 +349,6 @@ class TaskLoop(NetworkLoop):
             task = SimulatedTask(coro, loop=self, name=name, **options)
         else:
             task = super().create_task(coro, **options, **({} if name is None else {"name": name}))
-        if name is None and file in ASYNCIO_FILES:
-            # Read the name from our caller's local variables. Before Python 3.13, asyncio does not
-            # pass the name to us, and sets it only after we return.
-            name = caller.f_locals.get("name")
         # Show a custom task name in reports, but keep it out of the task's path, because the name
         # may contain a memory address or a counter. Ignore names like `library.function`, which
         # anyio generates for a library's tasks.

@@ -7,8 +7,8 @@ the real clock. The body of a durable workflow may use none of this: see `impure
 This uses private names of `random`, which `install` checks, and the private timestamps of `uuid`
 where they exist. We need them until these modules have public ways to replace their entropy source
 and reset their state:
-https://github.com/python/cpython/blob/v3.11.17/Lib/random.py
-https://github.com/python/cpython/blob/v3.11.17/Lib/uuid.py
+https://github.com/python/cpython/blob/v3.14.8/Lib/random.py
+https://github.com/python/cpython/blob/v3.14.8/Lib/uuid.py
 
 Rejected:
 
@@ -178,8 +178,8 @@ _generator: Any = vars(random).get("_inst")
 _seed_generator: Any = Generator.seed
 
 
-# `uuid` remembers the last timestamp that it used (since Python 3.14 also for versions 6 and 7). We
-# reset these globals so that a run affects neither the next run nor the code around it.
+# `uuid` remembers the last timestamp that it used for each of the versions 1, 6 and 7. We reset
+# these globals so that a run affects neither the next run nor the code around it.
 # https://github.com/python/cpython/blob/v3.14.0/Lib/uuid.py
 _UUID_TIMESTAMP_GLOBALS: Final = vars(uuid).keys() & {
     "_last_timestamp",
@@ -249,8 +249,8 @@ def _all_tasks(real: Any, _: Randomness, loop: Any = None) -> set[Any]:
     """Replace `asyncio.all_tasks` with a version whose iteration order is reproducible.
 
     When hashes collide, a set's order depends on insertion order, which in asyncio depends on
-    earlier runs. We need this as long as asyncio keeps all tasks in one global collection:
-    https://github.com/python/cpython/blob/v3.11.17/Lib/asyncio/tasks.py
+    earlier runs. We need this as long as asyncio keeps some tasks in a global set:
+    https://github.com/python/cpython/blob/v3.14.8/Lib/asyncio/tasks.py
     """
     return set(sorted(real(loop), key=hash))  # noqa: C414
 
@@ -260,7 +260,7 @@ def _as_completed(real: Any, _: Randomness, fs: Any, *, timeout: float | None = 
 
     asyncio starts them in set order, which depends on memory addresses. This patch can be removed
     once asyncio keeps the order:
-    https://github.com/python/cpython/blob/v3.11.17/Lib/asyncio/tasks.py
+    https://github.com/python/cpython/blob/v3.14.8/Lib/asyncio/tasks.py
     """
     if not asyncio.iscoroutine(fs):
         fs = [asyncio.ensure_future(each) for each in dict.fromkeys(fs)]

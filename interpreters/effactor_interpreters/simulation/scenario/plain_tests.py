@@ -39,8 +39,8 @@ _WRONG_THREAD: Final = re.compile(
 
 We must match the messages until these errors get exception classes of their own. The last two come
 from:
-https://github.com/python/cpython/blob/00aac7d603d06563e1605d7a9b21fc8f580f068f/Modules/signalmodule.c
-https://github.com/python/cpython/blob/v3.11.17/Lib/asyncio/events.py
+https://github.com/python/cpython/blob/v3.14.8/Modules/signalmodule.c
+https://github.com/python/cpython/blob/v3.14.8/Lib/asyncio/events.py
 """
 
 _OWN_THREAD: Final = (

@@ -151,9 +151,6 @@ class Audit:
                 self.reach.on_node_built(node, site)
 
     def _hash(self, value: object, /) -> int:
-        # If the private `sys._getframe` is ever removed, use its public wrapper
-        # `inspect.currentframe()`:
-        # https://github.com/python/cpython/blob/v3.11.17/Lib/inspect.py
         caller = sys._getframe(1)
         is_for_a_dict = any(frame.f_code.co_name == "__hash__" for frame in _body_frames(caller))
         if not is_for_a_dict and not _has_fixed_hash(value):

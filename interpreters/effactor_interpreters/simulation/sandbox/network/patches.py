@@ -62,7 +62,7 @@ class _AddressInfo(tuple[Any, ...]):
 
     `create_server` iterates over a set of these results, and the order must be the same in every
     run. This class can be removed when asyncio no longer uses a set there:
-    https://github.com/python/cpython/blob/v3.11.17/Lib/asyncio/base_events.py
+    https://github.com/python/cpython/blob/v3.14.8/Lib/asyncio/base_events.py
     """
 
     __slots__ = ()

@@ -9,7 +9,7 @@ the test stays open when an actor that uses it crashes, and loses only that acto
 
 `SimulatedSocket` overrides the private method `socket._real_close`, which `patches.install` checks.
 We need that as long as `socket` has no public hook for its final close:
-https://github.com/python/cpython/blob/v3.11.17/Lib/socket.py
+https://github.com/python/cpython/blob/v3.14.8/Lib/socket.py
 
 Invariants:
 

@@ -9,7 +9,7 @@ condition. If that is possible, we first wait in real time, and only then on vir
 
 This module and `lock_holders` use private names of `threading`, which `install` checks. We need
 them until `Condition` has a public hook for how it blocks:
-https://github.com/python/cpython/blob/v3.11.17/Lib/threading.py
+https://github.com/python/cpython/blob/v3.14.8/Lib/threading.py
 
 Invariants:
 

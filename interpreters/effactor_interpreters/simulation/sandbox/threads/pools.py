@@ -2,8 +2,8 @@
 
 This reads private attributes of executors and futures, which `install` checks. We need them until
 an executor exposes its settings, and a future its callbacks:
-https://github.com/python/cpython/blob/v3.11.17/Lib/concurrent/futures/thread.py
-https://github.com/python/cpython/blob/v3.11.17/Lib/concurrent/futures/_base.py
+https://github.com/python/cpython/blob/v3.14.8/Lib/concurrent/futures/thread.py
+https://github.com/python/cpython/blob/v3.14.8/Lib/concurrent/futures/_base.py
 
 `drivers.anyio` checks the private method of anyio's workers, and links to its source.
 

@@ -9,7 +9,7 @@ the request.
 
 We patch `Mock.__call__`, and read the private `_MockIter.obj`. Both can go if `unittest.mock` gets
 a way to observe and rewind all mocks:
-https://github.com/python/cpython/blob/v3.11.17/Lib/unittest/mock.py
+https://github.com/python/cpython/blob/v3.14.8/Lib/unittest/mock.py
 """
 
 from __future__ import annotations

@@ -10,7 +10,7 @@ https://github.com/pytest-dev/pytest/blob/9.2.0/src/_pytest/fixtures.py
 https://github.com/pytest-dev/pytest/blob/9.2.0/src/_pytest/unittest.py
 
 `_callTearDown` can go when unittest has a hook that runs before `tearDown`:
-https://github.com/python/cpython/blob/v3.11.17/Lib/unittest/case.py
+https://github.com/python/cpython/blob/v3.14.8/Lib/unittest/case.py
 
 `_sessions` can go when SQLAlchemy has a public way to list all sessions:
 https://github.com/sqlalchemy/sqlalchemy/blob/rel_2_1_10/lib/sqlalchemy/orm/session.py

@@ -98,10 +98,10 @@ class Connector:
 
         *at_end* is called to register the cleanup function that removes the patch.
 
-        As of Python 3.11, `sqlite3` has no hook that can redirect a new connection to another file.
+        `sqlite3` has no hook that can redirect a new connection to another file.
         The patch can be removed if `sqlite3` gains such a hook. An audit hook sees the path, but
         cannot change it. See `pysqlite_connection_init_impl` in:
-        https://github.com/python/cpython/blob/001ef4600f5ab2e1d7825ddbc0f253377c234d7e/Modules/_sqlite/connection.c
+        https://github.com/python/cpython/blob/v3.14.8/Modules/_sqlite/connection.c
         """
         if isinstance(sqlite3.connect, partial):
             return

@@ -51,7 +51,7 @@ class RunState:
         # Always enable warnings and errors. Many test suites disable logging, which would hide
         # crashes from us. We need to patch `Logger` for as long as a disabled logger drops records
         # before any handler sees them:
-        # https://github.com/python/cpython/blob/v3.11.17/Lib/logging/__init__.py
+        # https://github.com/python/cpython/blob/v3.14.8/Lib/logging/__init__.py
         patches.put(logging.Logger, "isEnabledFor", staticmethod(logging.WARNING.__le__))
         watch_endpoints(patches, self._on_endpoint)
         watch_mocks(patches, self._before_mock_call)

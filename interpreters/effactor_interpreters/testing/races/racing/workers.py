@@ -29,7 +29,6 @@ from typing import TYPE_CHECKING, Any, Final
 from effactor._internal.context_managers import contextmanager
 from effactor_interpreters.fibers.diagnosis.source_lines import frames_of
 from effactor_interpreters.fibers.diagnosis.user_code import is_user_file
-from effactor_interpreters.runtime.turns.current_task import current_tasks
 from effactor_interpreters.simulation.internals.asyncio_internals import switch_loop
 from effactor_interpreters.simulation.internals.handles import SimulatedHandle
 from effactor_interpreters.simulation.sandbox.threads.calls import SimulatedPool
@@ -64,7 +63,7 @@ class TwoWorkers:
         self._threads = world.threads
         self._memory = memory
         self._generator_hooks = sys.get_asyncgen_hooks()
-        self._paused_tasks: dict[ThreadCall, object] = {}
+        self._paused_steps: list[ThreadCall] = []
         # The paths of the tasks that a server's loop would run. A task that a thread has started,
         # as with `asyncio.run`, has its own loop even in one process.
         self._server_tasks = {f"/{name}" for name in NAMES}
@@ -82,7 +81,7 @@ class TwoWorkers:
     def on_statement(self, sender: str) -> None:
         """Record that the database is about to run a statement of the task at the path *sender*."""
         if sender in self._server_tasks:
-            self._blocking_steps += [step for step in self._paused_tasks if step.path == sender]
+            self._blocking_steps += [step for step in self._paused_steps if step.path == sender]
 
     def _step_in_worker(self, task: SimulatedTask[Any], step: SimulatedHandle) -> SimulatedHandle:
         path = task.effactor_path
@@ -109,15 +108,11 @@ class TwoWorkers:
 
     @contextmanager
     def _as_worker(self, call: ThreadCall) -> Generator[None]:
-        """Give a thread the variables of its request, and its current task, for one turn.
-
-        Before Python 3.14, asyncio has one current task for each loop, and not for each thread.
-        """
+        """Give a thread the variables of its request for one turn."""
         request = _request_of(call.path)
         if self._memory is not None and request in NAMES:
             self._memory.switch_to(request)
-        if (task := self._paused_tasks.pop(call, None)) is not None:
-            current_tasks[self._loop] = task
+        self._paused_steps = [step for step in self._paused_steps if step is not call]
         try:
             yield
         finally:
@@ -125,7 +120,7 @@ class TwoWorkers:
             if wait is not None and wait.lock is not None and wait.is_in_user_code:
                 self.has_waited_for_lock = True
             if call.is_task_step and wait is not None:
-                self._paused_tasks[call] = switch_loop(self._loop).task
+                self._paused_steps.append(call)
 
 
 def _request_of(path: str) -> str:
