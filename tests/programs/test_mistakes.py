@@ -173,7 +173,7 @@ def test_other_errors_of_a_block_stay_as_they_are() -> None:
 
 
 def test_a_right_yield_from_does_not_pay_for_the_check(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.delattr(fiber, "check_yielded")
+    monkeypatch.delattr(fiber, "check_yield")
     assert run_free(yielding_from(pure(1))) == 1
 
 
