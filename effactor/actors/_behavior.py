@@ -127,7 +127,7 @@ class Behavior:
         declared: The message classes in `annotation`.
         incomplete: The error text for `spawn` to raise, if the class lacks a handler because it has
             no methods at all. Otherwise empty.
-        containers: The lists, dicts and sets of the class that each actor must replace, by name.
+        containers: The lists, dicts and sets of the class that each actor must replace, with names.
         catch_all: The class's `on_receive` override, or None.
         catch_all_is_coroutine: Whether `catch_all` is an `async def`.
         handled: The handled message types, for error messages.
@@ -148,7 +148,7 @@ class Behavior:
         self.annotation: Any = annotation
         self.declared: tuple[type[Any], ...] = ()
         self.incomplete: str = ""
-        self.containers: dict[str, object] = {}
+        self.containers: tuple[tuple[str, object], ...] = ()
         is_persistent = getattr(cls, "__effactor_persistent__", None) is not None
         self.has_started: bool = is_persistent or _overridden_hook(cls, "on_started") is not None
         self.has_stopped: bool = _overridden_hook(cls, "on_stopped") is not None

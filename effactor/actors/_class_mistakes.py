@@ -130,22 +130,22 @@ _SHARED_ON_PURPOSE: Final[tuple[object, ...]] = (
 _NAMES_OF_TYPES: Final = {**vars(typing), **vars(abc), "typing": typing, "abc": abc}
 
 
-def containers_of(cls: Any) -> dict[str, object]:
+def containers_of(cls: Any) -> tuple[tuple[str, object], ...]:
     """Return the public lists, dicts and sets of *cls* that each of its actors must replace."""
     values = members_of(cls)
     for field in values.get("__attrs_attrs__", ()):  # `__init__` assigns a default, but no copy
         values[field.name] = field.default
-    return {
-        name: value
+    return tuple(
+        (name, value)
         for name, value in values.items()
         if issubclass(type(value), _CONTAINERS)
         and not (name.startswith("_") or name.isupper() or _is_shared_on_purpose(name, cls))
-    }
+    )
 
 
-def refuse_shared_containers(actor: object, containers: dict[str, object]) -> None:
+def refuse_shared_containers(actor: object, containers: tuple[tuple[str, object], ...]) -> None:
     """Raise `TypeError` if a started *actor* still has one of the *containers* of its class."""
-    for name, container in containers.items():
+    for name, container in containers:
         if getattr(actor, name, None) is container:
             cls = type(actor)
             owner = next((base for base in cls.__mro__ if name in vars(base)), cls)

@@ -164,7 +164,7 @@ async def test_a_container_that_is_shared_on_purpose_or_replaced_is_accepted(sou
 
 def test_a_setting_of_a_base_class_of_effactor_may_be_shared() -> None:
     agent = define("class A(PydanticAgent):\n deps = {'region': 'eu'}")
-    assert agent.__effactor_behavior__.containers == {}
+    assert agent.__effactor_behavior__.containers == ()
 
 
 def test_the_simulator_refuses_a_shared_container_too() -> None:
