@@ -22,6 +22,7 @@ from effactor.actors import VirtualId
 from effactor.durable import Durable
 from effactor_interpreters.durable.interpreter import sql_engine_of
 from effactor_interpreters.runtime.outbox import track_delivery
+from effactor_interpreters.storage import actor_queries
 from effactor_interpreters.storage.sqlite.database import SqliteDatabase
 from effactor_interpreters.storage.transactions import Transaction, execute
 
@@ -117,7 +118,9 @@ async def test_a_message_that_somebody_has_retried_meanwhile_is_not_discarded(wh
         assert "waiting device/pump" in await read(web, "actor?name=device&id=pump")
 
 
-async def test_messages_that_wait_after_a_retry_are_counted(where: str) -> None:
+async def test_messages_that_wait_after_a_retry_are_counted(
+    where: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
     async with ActorSystem(store=where) as system:
         await set_aside(system, where, 5, 6, 7)
     async with viewing(where) as web:
@@ -125,6 +128,8 @@ async def test_messages_that_wait_after_a_retry_are_counted(where: str) -> None:
         assert "3 messages of actors wait for delivery" in text_of(await confirm(web, "retry"))
         for path in "./", "actors", "set-aside":
             assert "3 messages of actors wait for delivery" in await read(web, path)
+        monkeypatch.setattr(actor_queries, "_SEARCHED_ENTRIES", 2)
+        assert "More than 2 messages of actors wait" in await read(web, "./")
 
 
 @pytest.mark.parametrize("verb", ["retry", "discard"])

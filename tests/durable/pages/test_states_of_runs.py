@@ -178,6 +178,29 @@ async def test_a_retry_in_one_branch_is_shown_whatever_the_others_have_done_sinc
     assert remark or "has failed" not in page
 
 
+@program
+def pausing(repeats: int) -> Do[Any, Any]:
+    repeating = [free_call(echo, 0).repeat(DAILY)] * repeats
+    retrying = free_wait_for_signal("go").then(
+        free_call(refuse, "down").refine(ValueError).retry(DAILY)
+    )
+    return (yield from gather([*repeating, retrying]))
+
+
+async def test_each_run_is_searched_for_a_retry_behind_its_other_pauses(where: str) -> None:
+    async def pauses(run: str, count: int) -> bool:
+        return str((await durable.status(run)).waits).count("86400") == count
+
+    async with process(pausing, path=where) as durable, mounted(durable) as web:
+        for repeats in 0, 1:
+            run = f"p{repeats}"
+            await durable.start(pausing(repeats), id=run)
+            await until(partial(pauses, run, repeats))
+            await durable.signal(run, "go")
+            await until(partial(pauses, run, repeats + 1))
+        assert "2 retrying" in await causes(web)
+
+
 _FURTHER_EVENTS = """
     INSERT INTO effactor_events (run, n, at, kind, key, what, body, detail, reaction, waits)
     WITH RECURSIVE numbers (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM numbers WHERE i < 3000)
@@ -244,6 +267,31 @@ async def test_a_cancelled_run_shows_its_interrupted_waits_and_its_cleanup(where
     assert page.count("Note the run was cancelled") == 1
     assert "cancellation stored" not in page
     assert history.endswith("running: it is being cancelled")
+
+
+@program
+def forking() -> Do[None]:
+    yield from free_wait_for_signal("go").then(free_call(refuse, "late")).fork()
+    paying = free_wait_for_signal("paid").ensure(free_wait_for_signal("refunded"))
+    yield from gather([paying, free_sleep(3_600)])
+
+
+async def test_a_run_whose_fork_has_raised_during_its_cleanup_is_not_cancelled_again(
+    where: str,
+) -> None:
+    async def is_stuck() -> bool:
+        return (await durable.status("f")).state == "stuck"
+
+    async with process(forking, path=where) as durable, mounted(durable) as web:
+        await durable.start(forking(), id="f")
+        await until_waits_have(durable, "f", "paid")
+        await durable.cancel("f")
+        await until_waits_have(durable, "f", "refunded")
+        await durable.signal("f", "go")
+        await until(is_stuck)
+        answer = text_of(await confirm(web, "cancel?id=f"))
+    assert "This was a repetition" in answer
+    assert "has to wait" in answer
 
 
 @program

@@ -29,7 +29,6 @@ from effactor.programs._errors import RunStuck
 from effactor.programs._runs import check_run_id, receives_no_signal_text
 from effactor.programs._signals import is_reserved, why_name_is_refused
 from effactor.topics._errors import Unencodable
-from effactor_interpreters.durable.machine.held_exceptions import HeldException, StoredState
 from effactor_interpreters.durable.pages.causes import HAS_TAKEN_CANCELLATION, STORED_REQUEST
 from effactor_interpreters.durable.pages.one_run import (
     RunRow,
@@ -54,6 +53,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
 
     from effactor_interpreters.durable.interpreter import Durable
+    from effactor_interpreters.durable.machine.held_exceptions import StoredState
     from effactor_interpreters.durable.pages.causes import RunInList
     from effactor_interpreters.storage.database import Database
     from effactor_interpreters.storage.transactions import Transaction
@@ -66,7 +66,7 @@ _COUNT_CANCELLATIONS: Final = """
         + (SELECT count(*) FROM effactor_events WHERE run = $1 AND kind = 'cancel')
 """
 _READ_CANCELLATION: Final = f"""
-    SELECT {STORED_REQUEST} = 'cancellation', {HAS_TAKEN_CANCELLATION}, exception
+    SELECT {STORED_REQUEST} = 'cancellation' OR {HAS_TAKEN_CANCELLATION}
     FROM effactor_runs WHERE id = $1
 """  # noqa: S608 - of constants
 _READ_CIRCUMSTANCES: Final = f"""
@@ -223,11 +223,8 @@ async def read_states(database: Database, runs: Sequence[str]) -> list[StoredSta
 
 async def is_being_cancelled(database: Database, run: str) -> bool:
     """Return whether a cancellation of *run* is stored, or is being carried out."""
-    for is_stored, is_taken, exception in await select(database, _READ_CANCELLATION, as_text(run)):
-        # A fork may raise during the cleanup, and then a further cancellation has work to do.
-        held = HeldException.loads(exception)
-        return bool(is_stored or (is_taken and not (held and held.is_interruptible)))
-    return False
+    rows = await select(database, _READ_CANCELLATION, as_text(run))
+    return any(is_cancelled for [is_cancelled] in rows)
 
 
 def position_for_signal(record: RunRow, earlier: str = "") -> str:
