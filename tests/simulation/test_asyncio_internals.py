@@ -27,6 +27,7 @@ NOT_OF_ASYNCIO = {"_getframe", "_exit"}
 OF_OTHER_OBJECTS = {
     "library_sets.py": {"_asyncio"},  # the name of a module, which it only compares
     "locks.py": {"_lock", "_waiters"},  # of `threading.Condition`
+    "started_threads.py": {"_context"},  # of `threading.Thread`
     # Of `SimulatedRun`.
     **{
         name: {"_clients"}
