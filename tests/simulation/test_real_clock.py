@@ -6,6 +6,7 @@ import asyncio
 import subprocess
 import sys
 import time
+import timeit
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from datetime import UTC, date, datetime
@@ -202,3 +203,12 @@ def test_a_failure_on_virtual_time_gets_no_such_note() -> None:
         raise LookupError(len(times))
 
     assert "clock" not in str(explore(scenario)).replace("test_real_clock", "")
+
+
+def test_the_timer_of_timeit_is_virtual() -> None:
+    def scenario() -> None:
+        began = timeit.default_timer()
+        time.sleep(60)
+        assert timeit.default_timer() - began == 60
+
+    assert error_of(scenario) is None

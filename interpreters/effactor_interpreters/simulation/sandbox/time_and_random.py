@@ -24,6 +24,7 @@ import datetime as dt
 import os
 import random
 import time
+import timeit
 import uuid
 from _random import Random as Generator
 from functools import lru_cache, partial, update_wrapper
@@ -81,6 +82,7 @@ def install(patches: Patches) -> None:
     for name in ("monotonic", "perf_counter", "process_time", "thread_time"):
         patches.put_inside(current_clocks, time, name, _seconds)
         patches.put_inside(current_clocks, time, f"{name}_ns", _nanoseconds)
+    patches.put(timeit, "default_timer", time.perf_counter)
     patches.put_inside(current_clocks, time, "clock_gettime", _of_machine)
     patches.put_inside(current_clocks, time, "clock_gettime_ns", _of_machine_ns)
     for name in ("localtime", "gmtime", "ctime"):
