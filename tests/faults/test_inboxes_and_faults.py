@@ -115,7 +115,10 @@ def test_a_budget_comes_to_all_that_may_happen_in_an_inbox_and_nothing_else(
     def once(sim: Simulation) -> None:
         seen.add(spelling(mailbox, "ab")(sim))
 
-    assert explore(once, 5000, strategy="exhaustive", max_steps=50, **conditions).exhausted
+    verdict = explore(once, 5000, strategy="exhaustive", max_steps=50, **conditions)
+    assert verdict.ok
+    assert verdict.runs < 5000
+    assert verdict.exhausted == ("abab" not in found)  # no message gets a second copy
     assert seen == found
 
 

@@ -74,3 +74,19 @@ def test_a_planned_fault_happens_in_the_block_and_in_its_replay() -> None:
     run = simulate(test, faults=Faults(plan=faults.drop("/counter", before_event=2)))
     assert not run.ok
     assert replay(test, run.token).digest == run.digest
+
+
+@pytest.mark.parametrize("names", ["a", "ab"])
+def test_actors_that_rest_since_the_block_can_restart_after_it(names: str) -> None:
+    def test(sim: Simulation) -> None:
+        resting = [sim.spawn(Counter, name) for name in names]
+        busy = sim.spawn(Counter, "busy")
+        with sim.no_faults():
+            for counter in (*resting, busy):
+                sim.run(free_ask(counter, "add"))
+        sim.run(free_ask(busy, "add").attempt())
+        assert any(sim.actor(counter).count for counter in resting)
+
+    failure = explore(test, faults=Faults(len(names), restart=True)).failure
+    assert failure is not None
+    assert isinstance(replay(test, failure.token).error, AssertionError)

@@ -4,17 +4,21 @@ from __future__ import annotations
 
 import asyncio
 import time
+from contextlib import AsyncExitStack
 from itertools import combinations
 from typing import TYPE_CHECKING, Any
 
 import pytest
 from faults.brute_force import LASTING, Outcome, Receipt, outcomes
 
-from effactor import Actor, ActorRef
+from effactor import Actor, ActorRef, ActorSystem, free_sleep, program
+from effactor.durable import Durable
 from effactor.faults import Faults
 from effactor.interpreters import explore, replay
+from effactor_interpreters.simulation.stepping.simulated_world import running_world
 
 if TYPE_CHECKING:
+    from effactor import Do
     from effactor.interpreters import Simulation
 
 pytestmark = pytest.mark.search
@@ -41,7 +45,7 @@ def received_in(sim: Simulation, receivers: str) -> Outcome:
     return tuple(received)
 
 
-def searched(receivers: str, faults: Faults) -> set[Outcome]:
+def searched(receivers: str, faults: Faults, *, is_proof: bool = True) -> set[Outcome]:
     found: set[Outcome] = set()
 
     def test(sim: Simulation) -> None:
@@ -50,7 +54,8 @@ def searched(receivers: str, faults: Faults) -> set[Outcome]:
     options: dict[str, Any] = {"strategy": "exhaustive", "max_delay": 0, "delivery": "network"}
     verdict = explore(test, 100_000, faults=faults, **options)
     assert verdict.ok, verdict
-    assert verdict.exhausted
+    assert verdict.runs < 100_000
+    assert verdict.exhausted == is_proof
     return found
 
 
@@ -76,7 +81,9 @@ def test_a_search_has_exactly_the_outcomes_of_brute_force(
     receivers: str, kinds: str, budget: int
 ) -> None:
     allowed: dict[str, Any] = dict.fromkeys(kinds.split(), True)
-    found = searched(receivers, Faults(budget, lasting=LASTING, **allowed))
+    # Neither the search nor the model makes a second copy of a message.
+    is_proof = "duplicate" not in allowed or budget == 1
+    found = searched(receivers, Faults(budget, lasting=LASTING, **allowed), is_proof=is_proof)
     assert found == outcomes(receivers, kinds.split(), budget)
 
 
@@ -118,3 +125,55 @@ def test_a_fault_that_was_not_recoverable_is_offered_when_an_actor_is_back() -> 
     failure = explore(test, faults=faults, strategy="exhaustive", max_delay=0).failure
     assert failure is not None
     assert isinstance(failure.error, AssertionError)
+
+
+def test_a_fault_that_was_not_recoverable_is_offered_when_a_pause_has_run_out() -> None:
+    class Node(Actor[str]):
+        def on_receive(self, message: str) -> str:
+            return message
+
+    async def test(sim: Simulation) -> None:
+        a, b = [await sim.system.spawn(Node, name) for name in "ab"]
+        b.tell_nowait("only")
+        world = running_world()
+        options = world.under_way.ready(None)
+        world.injector.state.paused[a.path] = None
+        assert not world.injector.offers(options)
+        world.injector.state.paused.clear()
+        assert [each.fault_kind for each in world.injector.offers(options)] == ["drop"]
+
+    faults = Faults(drop="/b", recoverable=lambda situation: not situation.down)
+    verdict = explore(test, 1, faults=faults)
+    assert verdict.ok, verdict
+
+
+@program
+def nap() -> Do[None, Any]:
+    yield from free_sleep(1)
+
+
+@pytest.mark.parametrize("kind", ["kill_replica", "pause_replica"])
+def test_two_replicas_can_fail_at_one_moment(kind: str) -> None:
+    steps_of_faults: list[list[int]] = []
+
+    async def test(sim: Simulation) -> None:
+        async with AsyncExitStack() as stack:
+            with sim.no_faults():
+                for name in "abc":
+                    system = await stack.enter_async_context(ActorSystem(name))
+                    await system.spawn(Idle)
+                    await stack.enter_async_context(Durable(system, "postgresql://db/naps", [nap]))
+                    await asyncio.sleep(0.01)
+            await asyncio.sleep(0.01)
+            steps_of_faults.append([fault.at for fault in running_world().fault_history.taken])
+            with sim.no_faults():
+                await stack.aclose()
+
+    class Idle(Actor[str]):
+        def on_receive(self, message: str) -> None:
+            pass
+
+    allowed: dict[str, Any] = {kind: ["a", "b"]}
+    verdict = explore(test, 12, faults=Faults(2, **allowed), strategy="random", max_delay=0)
+    assert verdict.ok, verdict
+    assert any(len(steps) == 2 and steps[0] == steps[1] for steps in steps_of_faults)

@@ -288,6 +288,7 @@ def test_an_actor_can_be_isolated_once_its_pause_ends_although_no_message_has_ch
         shop.tell_nowait(Shop.count())
         world = running_world()
         options = world.under_way.ready(None)
+        options[0].source = shop.path  # only a message to itself shows that it is cut off
         world.injector.state.paused[shop.path] = None
         assert not world.injector.offers(options)
         world.injector.state.paused.clear()

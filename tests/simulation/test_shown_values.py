@@ -107,3 +107,21 @@ def test_a_failing_sweep_names_an_inbox_by_its_run() -> None:
     assert "offer(<inbox of sweep>)" in failure.explain()
     for report in (failure.explain(), failure.diagram(), failure.html()):
         assert INTERNAL_NAME.findall(report) == []
+
+
+def test_an_attribute_of_an_error_stays_the_same_object_as_its_argument() -> None:
+    class Unpaid(Exception):
+        def __init__(self, orders: list[str]) -> None:
+            super().__init__(orders)
+            self.orders = orders
+
+    async def scenario() -> None:
+        GATEWAY.orders.clear()
+        await asyncio.gather(pay("a"), pay("b"))
+        if GATEWAY.orders != ["a", "b"]:
+            raise Unpaid(GATEWAY.orders)
+
+    failure = explore(scenario).failure
+    assert failure is not None
+    assert isinstance(failure.error, Unpaid)
+    assert failure.error.orders is failure.error.args[0]

@@ -26,14 +26,19 @@ _MAPPINGS: Final = (dict, defaultdict, OrderedDict, Counter)
 def keep_values(error: BaseException, private: Iterable[object] = ()) -> None:
     """Replace the containers and records among the arguments of *error* with equal copies.
 
+    An attribute that holds an argument gets the same copy. The repr of effactor's own errors needs
+    that to recognize the arguments that it must hide.
+
     Args:
         private: The objects that reports hide, and recognize by their identity.
     """
     copies = {id(each): each for each in private}
     # A user's class may refuse a copy. `object.__setattr__` also works for a frozen error.
     with suppress(Exception):
-        if class_of(error.args) is tuple:
-            object.__setattr__(error, "args", _copied(error.args, _LEVELS, copies))
+        if class_of(originals := error.args) is tuple:
+            object.__setattr__(error, "args", _copied(originals, _LEVELS, copies))
+            for name, value in vars(error).items():
+                vars(error)[name] = copies.get(id(value), value)
 
 
 def _copied(value: Any, levels: int, copies: dict[int, object]) -> object:
