@@ -17,19 +17,12 @@ if TYPE_CHECKING:
 @contextmanager
 def profiled(hook: Hook) -> Generator[None]:
     """Install *hook* with `sys.setprofile` for the duration of the block."""
-    outer: Any = sys.getprofile()
+    outer = sys.getprofile()
     sys.setprofile(hook)
     try:
         yield
     finally:
-        if outer is None or callable(outer):
-            sys.setprofile(outer)
-        else:
-            # The previous profiler is written in C, and `sys.setprofile` takes only a callable. So
-            # ask the profiler to reinstall itself.
-            sys.setprofile(None)
-            if hasattr(outer, "enable"):
-                outer.enable()
+        sys.setprofile(outer if callable(outer) else None)  # a profiler in C may be no callable
 
 
 @contextmanager
