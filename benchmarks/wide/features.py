@@ -232,6 +232,15 @@ def workflow(feature: str, size: int) -> Do[None, Any]:
     yield from FEATURES[feature].workflow(size)
 
 
+async def make_lines(size: int) -> list[Line]:
+    return [Line(f"product {number}", 0) for number in range(size)]
+
+
+@program
+def storing(size: int) -> Do[int, Any]:
+    return len((yield from free_call(make_lines, size)))
+
+
 @program
 def waiting(size: int) -> Do[None, Any]:
     """Take some steps, and then stay unfinished, so that the check has something to replay."""

@@ -7,13 +7,14 @@ from tempfile import TemporaryDirectory
 from typing import Final
 
 from benchmarks.measuring import Effort, Row
-from benchmarks.wide import commands, interpreters, methods
+from benchmarks.wide import commands, interpreters, methods, nodes
 
 SECTIONS: Final = (
     interpreters.live,
     methods.of_coroutines,
     methods.of_threads,
     interpreters.simulated,
+    nodes.with_latency,
     interpreters.dry,
     interpreters.durable,
     methods.of_persistent_actors,

@@ -12,7 +12,7 @@ from unittest.mock import AsyncMock
 
 from benchmarks import with_dbos
 from benchmarks.measuring import Effort, Row
-from benchmarks.wide.features import FEATURES, Desk, child, step, workflow
+from benchmarks.wide.features import FEATURES, Desk, child, make_lines, step, storing, workflow
 from benchmarks.wide.timing import row
 from effactor import ActorSystem, Succeeded
 from effactor.durable import Durable
@@ -21,11 +21,17 @@ from effactor.traces import Trace
 
 _SMALL: Final = 2
 _dbos_step = with_dbos.DBOS.step()(step)
+_dbos_lines = with_dbos.DBOS.step()(make_lines)
 
 
 @with_dbos.DBOS.workflow()  # type: ignore[untyped-decorator]  # see `DBOS`
 async def _dbos_workflow(feature: str, size: int) -> None:
     await FEATURES[feature].twin(_dbos_step, size)
+
+
+@with_dbos.DBOS.workflow()  # type: ignore[untyped-decorator]  # see `DBOS`
+async def _dbos_storing(size: int) -> int:
+    return len(await _dbos_lines(size))
 
 
 async def _each_feature(
@@ -127,12 +133,22 @@ async def durable(effort: Effort, folder: Path) -> list[Row]:
     ids = map(str, count())
     async with (
         ActorSystem() as system,
-        Durable(system, folder / "runs.db", [workflow, child]) as runs,
+        Durable(system, folder / "runs.db", [workflow, child, storing]) as runs,
     ):
         await system.spawn(Desk, "desk")
 
         def ours(feature: str, size: int) -> Awaitable[Any]:
             return runs.run(workflow(feature, size), id=next(ids))
 
+        def store(size: int) -> Awaitable[Any]:
+            return runs.run(storing(size), id=next(ids))
+
         with with_dbos.launched(folder / "dbos.db"):
-            return await _each_feature(effort, "durable", 30, ours, "DBOS", _dbos_workflow)
+            rows = await _each_feature(effort, "durable", 30, ours, "DBOS", _dbos_workflow)
+            for size in effort.size((_SMALL, 1000), tiny=(_SMALL,)):
+                what = f"a step returns {size:,} dataclasses"
+                theirs = partial(_dbos_storing, size)
+                rows.append(
+                    await row(effort, "durable", what, partial(store, size), "DBOS", theirs)
+                )
+            return rows

@@ -5,11 +5,11 @@ from __future__ import annotations
 import asyncio
 import json
 import sqlite3
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import closing
 from dataclasses import asdict
 from functools import partial
-from itertools import count
+from itertools import count, islice
 from pathlib import Path
 from typing import Any, Final
 
@@ -18,7 +18,7 @@ from benchmarks.actors import Awaited, CountingBlocking, Get, classic
 from benchmarks.classic import stop_all
 from benchmarks.combinators import repeated
 from benchmarks.measuring import Effort, Row
-from benchmarks.wide.features import RENAMES, Cart, Line, step, workflow
+from benchmarks.wide.features import RENAMES, Cart, Line, child, step, workflow
 from benchmarks.wide.timing import Use, row
 from effactor import ActorSystem, virtual
 from effactor.actors import pool
@@ -60,8 +60,22 @@ async def _generate(size: int) -> list[str]:
     return [str(number) async for number in numbers()]
 
 
+async def _start_runs(system: ActorSystem, ids: Iterator[str], size: int) -> None:
+    started = list(islice(ids, size))
+    for each in started:
+        await system.runs.start(child(1), id=each)
+    for each in started:
+        await system.runs.result(each)
+
+
+async def _start_tasks(size: int) -> None:
+    for task in [asyncio.create_task(step(1)) for _ in range(size)]:
+        await task
+
+
 async def of_coroutines(effort: Effort, _folder: Path) -> list[Row]:
     other = classic()
+    ids = map(str, count())
     async with ActorSystem() as system:
         ref = await system.spawn(Awaited)
         workers = await system.spawn(pool(Awaited, 4))
@@ -74,6 +88,7 @@ async def of_coroutines(effort: Effort, _folder: Path) -> list[Row]:
                 partial(_spawn_and_stop, system),
                 lambda size: stop_all([classic() for _ in range(size)]),
             ),
+            "runs of system.runs": (partial(_start_runs, system, ids), _start_tasks),
             "items of a stream": (
                 lambda size: system.run_free(stream_of(range(size)).map(str).to_list()),
                 _generate,

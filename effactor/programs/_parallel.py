@@ -161,8 +161,9 @@ def gather(
     """
     branches = checked_tuple("gather", "programs", programs)
     structure.require_programs("gather", branches)
-    check_concurrency("gather", concurrency)
-    check_choice("gather", "mode", mode, _MODES)
+    if concurrency is not None or mode != "fail_fast":  # the defaults need no check
+        check_concurrency("gather", concurrency)
+        check_choice("gather", "mode", mode, _MODES)
     return Gather(branches, concurrency, mode)
 
 

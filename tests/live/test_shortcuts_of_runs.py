@@ -6,6 +6,7 @@ import asyncio
 import gc
 import sys
 from collections.abc import AsyncIterator, Callable, Coroutine
+from contextlib import suppress
 from contextvars import ContextVar
 from itertools import count
 from typing import Any
@@ -25,6 +26,7 @@ from effactor import (
     free_ask,
     free_call,
     free_sleep,
+    free_tell,
     gather,
     program,
     pure,
@@ -106,6 +108,75 @@ async def test_a_run_leaves_no_cycle(unhurried: ActorSystem, number: int) -> Non
         await unhurried.run_free(both)
         await unhurried.run_free(saga(ref, number))
         assert gc.collect(0) == 0
+
+
+async def refuse() -> None:
+    raise ConnectionError
+
+
+@program
+def sleeping() -> Do[None]:
+    yield from free_sleep(5)
+
+
+ENDINGS: dict[str, AnyProgram] = {
+    "a call raises": free_call(refuse),
+    "a timeout expires": free_sleep(5).timeout(0.001),
+    "a sleep ends": free_sleep(0.001),
+    "a do-block is interrupted": race(sleeping(), pure(1)),
+}
+
+
+@pytest.mark.parametrize("name", ENDINGS)
+async def test_nor_does_one_with_another_ending(unhurried: ActorSystem, name: str) -> None:
+    with without_gc():
+        for _ in range(2):  # the first run fills caches
+            gc.collect(0)
+            with suppress(ConnectionError, Timeout):
+                await unhurried.run_free(ENDINGS[name])
+            await asyncio.sleep(0)  # the task's wake-up still has the outcome
+        assert gc.collect(0) == 0
+
+
+TELLS_AND_CALLS: dict[str, Callable[[AnyProgram, AnyProgram], AnyProgram]] = {
+    "in a row": lambda tell, call: tell.then(call),
+    "a tell with a timeout": lambda tell, call: tell.timeout(5).then(call),
+    "a call with a timeout": lambda tell, call: tell.then(call.timeout(5)),
+    "a gather of tells": lambda tell, call: gather([tell, tell]).then(call),
+    "a forked tell": lambda tell, call: tell.fork().then(call),
+}
+
+
+@pytest.mark.parametrize("name", TELLS_AND_CALLS)
+async def test_a_call_overtakes_no_tell(unhurried: ActorSystem, name: str) -> None:
+    handled: list[int] = []
+
+    class Keeper(Actor[int]):
+        def on_receive(self, message: int) -> None:
+            handled.append(message)
+
+    async def has_handled() -> bool:
+        return bool(handled)
+
+    tell = free_tell(await unhurried.spawn(Keeper), 1)
+    assert await unhurried.run_free(TELLS_AND_CALLS[name](tell, free_call(has_handled)))
+
+
+async def test_a_run_ends_after_the_tells_of_its_branches_are_handled(
+    unhurried: ActorSystem,
+) -> None:
+    ref = await unhurried.spawn(Echo)
+    await unhurried.run_free(gather([free_tell(ref, 1), free_tell(ref, 2)]))
+    assert not system_of(unhurried).ready
+
+
+async def test_branches_keep_their_order_when_the_time_slice_ends() -> None:
+    steps: list[str] = []
+    async with system_with_clock(count(step=1.0).__next__) as system:
+        ref = await system.spawn(Echo)
+        first = free_tell(ref, 1).then(free_call(steps.append, "nested").timeout(5))
+        await system.run_free(gather([first, free_call(steps.append, "second")]))
+    assert steps == ["second", "nested"]
 
 
 CALLS_THAT_LOSE: dict[str, Callable[[AnyProgram], AnyProgram]] = {

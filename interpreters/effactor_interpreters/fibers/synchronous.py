@@ -222,11 +222,14 @@ def answer_of(outcome: Exit[A, Any]) -> A:
     """
     if isinstance(outcome, Succeeded):
         return outcome.value
-    if isinstance(outcome, FailedWith):
-        raise as_exception(outcome.error)
-    if isinstance(outcome, Died):
-        raise _without_cancellation(outcome.defect)
-    raise CancelledError
+    try:
+        if isinstance(outcome, FailedWith):
+            raise as_exception(outcome.error)
+        if isinstance(outcome, Died):
+            raise _without_cancellation(outcome.defect)
+        raise CancelledError
+    finally:
+        del outcome  # the error's traceback has this frame, so they would form a cycle
 
 
 def as_exception(failure: object) -> BaseException:

@@ -174,7 +174,7 @@ ONCE_MISSED: Final = {
         "handlers": (1021,),  # the numbers of ephemeral actors
         "mailboxes": (2002, 2014, 2132),  # a cancelled ask leaves its room in the mailbox
         "restarts": (111, 20197),  # the second: an ask is refused, and then its asker is cancelled
-        "shutdowns": (186,),
+        "shutdowns": (186, 1033),  # the second: a sleep ends with the first tenth of the timeout
         "stops": (2113, 20108),  # a tell to a stopped actor; a join that closes a circle
         "streams": (153, 2016, 10247),  # the last: the wait for an item closes a circle
         "virtual actors": (172, 10210),  # the second: a circle while `b` handles earlier messages

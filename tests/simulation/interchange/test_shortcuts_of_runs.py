@@ -27,6 +27,7 @@ PATHS = {
     "an eager task ends at once",
     "an eager task waits",
     "the time slice refuses an eager task",
+    "the run queue refuses an eager task",
 }
 
 
@@ -61,7 +62,9 @@ def paths(monkeypatch: pytest.MonkeyPatch) -> Counter[str]:
     def counted_has_room(system: System) -> bool:
         is_allowed = has_room(system)
         if not is_allowed and not system.world.is_simulated:
-            counts["the time slice refuses an eager task"] += 1
+            counts[
+                f"the {'run queue' if system.ready else 'time slice'} refuses an eager task"
+            ] += 1
         return is_allowed
 
     monkeypatch.setattr(ProgramRun, "_serve", counted_serve)
@@ -73,7 +76,7 @@ def paths(monkeypatch: pytest.MonkeyPatch) -> Counter[str]:
 
 @pytest.mark.parametrize("order", ["any", "asyncio"])
 def test_the_compared_scenarios_take_each_path(order: str, paths: Counter[str]) -> None:
-    for seed in range(8):
+    for seed in range(14):
         check_with_shrinking(
             lambda scenario: assert_live_histories_are_simulated(CONDITIONS[order], scenario),
             scenario_of("shortcuts of runs", f"{order} {seed}"),

@@ -4,8 +4,9 @@ We wait for a cancelled task without a time limit, as trio waits for a thread. S
 and no permit is returned, before its step has ended.
 
 The task of a `free_call` starts *eagerly*, on the program's stack, if nothing in its run could
-otherwise come before it or cancel it. A call that does not wait then needs no iteration of the
-event loop. The simulator starts no task eagerly, but tries the equivalent order.
+otherwise come before it or cancel it, and the run queue is empty. A call that does not wait then
+needs no iteration of the event loop. The simulator starts no task eagerly, but tries the equivalent
+order.
 
 Rejected:
 
@@ -13,6 +14,7 @@ Rejected:
   completes.
 * An eager start beside other branches. The call would begin although it has lost a race, or before
   the calls of earlier branches.
+* An eager start while actors are ready. The call would overtake an earlier `free_tell`.
 * An eager start with a task factory, which need not accept the argument.
 """
 
@@ -166,6 +168,8 @@ def await_in_task(
             name = f"{function} in {run}"
         may_be_eager = may_be_eager and type(owner) is ProgramRun and _is_alone(fiber)
         is_eager = may_be_eager and _has_room_for_task(system)
+        if not is_eager and type(owner) is ProgramRun:
+            owner.stop_serving()  # its ready fibers, and the actors that they tell, come first
         task = call_within(system, _start_now if is_eager else _start_soon, system, work, name)
         if may_be_eager and not is_eager:
             system.world.observer.on_task_could_be_eager(task)
@@ -203,8 +207,10 @@ def _is_alone(fiber: Fiber) -> bool:
 
 
 def _has_room_for_task(system: System) -> bool:
-    """Return whether the event loop and the time slice let a task start on this stack."""
-    return system.time_slice.has_time() and system.loop.get_task_factory() is None
+    """Return whether the run queue, the time slice and the event loop let a task start now."""
+    return (
+        not system.ready and system.time_slice.has_time() and system.loop.get_task_factory() is None
+    )
 
 
 def _start_soon(

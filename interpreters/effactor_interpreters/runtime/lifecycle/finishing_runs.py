@@ -25,6 +25,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import math
 from collections import Counter
 from contextvars import Context
 from typing import TYPE_CHECKING, Final, NamedTuple, final
@@ -122,9 +123,11 @@ class FinishingRuns(Part):
             reason = f"{self._system.shutdown_phrase}; it cannot run programs any more"
             raise ActorStopped(f"/{self._system.name}", None, reason)
 
-    def on_sleep(self, owner: Sender, seconds: float) -> None:
+    def on_sleep(self, owner: Sender, sleeping: Sleeping) -> None:
         """Look at a run that begins a long sleep, as soon as its fiber is suspended."""
-        is_long = self._system.loop.time() + seconds > self._end_of_first_tenth
+        # A real clock has moved since the shutdown began, so a sleep of exactly a tenth is long.
+        sleeping.ends_at = math.nextafter(sleeping.ends_at, math.inf)
+        is_long = sleeping.ends_at > self._end_of_first_tenth
         if is_long and isinstance(owner, ProgramRun) and not self._ended.done():
             if not self._fallen_asleep:
                 self._system.loop.call_soon(self._look_at_fallen_asleep, context=Context())

@@ -92,8 +92,8 @@ class ProgramRun(OwnerInSystem):
 
     Invariants:
 
-    * The fibers of a run take their turns in the order in which they became ready. So a run does
-      not serve while one of its fibers is in the run queue.
+    * No fiber overtakes the run queue: a run serves only those that became ready while it was
+      empty. So an actor handles a tell before the program's next branch or timeout begins.
     * A run serves only within the `TimeSlice`, and never a fiber that has run out of fuel.
     * When a run leaves the stack, its ready fibers are in the run queue, and each of its timeouts
       has a timer.
@@ -106,7 +106,6 @@ class ProgramRun(OwnerInSystem):
     __slots__ = (
         "__weakref__",
         "_path",
-        "_queued_count",
         "_ready",
         "_timeouts",
         "_variables",
@@ -127,7 +126,6 @@ class ProgramRun(OwnerInSystem):
         self._variables: Context | None = None
         self.is_serving: bool = False
         self._ready: list[Fiber] = []  # the fibers to serve, oldest first
-        self._queued_count = 0  # how many of its fibers are in the run queue
         self._timeouts: dict[TimeoutWait, float] = {}  # those without a timer, and their deadlines
 
     @property
@@ -160,7 +158,7 @@ class ProgramRun(OwnerInSystem):
                     self._variables.run(self._serve)
             return self.fiber.outcome
         finally:
-            self._stop_serving()
+            self.stop_serving()
             system.running = previous
 
     def begin_in_background(self, run_id: str, variables: Context) -> None:
@@ -194,8 +192,7 @@ class ProgramRun(OwnerInSystem):
         system = self.system
         previous = system.running
         system.running = self
-        self._queued_count -= 1
-        self.is_serving = not self._queued_count and system.time_slice.has_time()
+        self.is_serving = not system.ready and system.time_slice.has_time()
         try:
             if self._variables is None:  # a fatal exception has ended `begin`
                 self._variables = copy_context()
@@ -203,20 +200,19 @@ class ProgramRun(OwnerInSystem):
             if self._ready:
                 self._variables.run(self._serve)
         finally:
-            self._stop_serving()
+            self.stop_serving()
             system.running = previous
 
     @override
     def wake(self, fiber: Fiber) -> None:
-        if self.is_serving:
+        if self.is_serving and not self.system.ready:
             self._ready.append(fiber)
         else:
-            self._queued_count += 1
             self.system.make_ready(fiber)
 
     @override
     def out_of_fuel(self, fiber: Fiber) -> bool:
-        self._stop_serving()
+        self.stop_serving()
         return super().out_of_fuel(fiber)
 
     @override
@@ -237,11 +233,13 @@ class ProgramRun(OwnerInSystem):
             if not time_slice.has_time_left():
                 return
 
-    def _stop_serving(self) -> None:
+    def stop_serving(self) -> None:
+        """Leave the ready fibers to the run queue, and set the timers."""
         self.is_serving = False
         if self._ready:
             for fiber in self._ready:
-                self.wake(fiber)
+                self.system.make_ready(fiber)
+            self.system.ready.rotate(len(self._ready))  # they are older than all other entries
             self._ready.clear()
         if self._timeouts:
             self._set_timers()
@@ -274,7 +272,10 @@ def result_for_caller(system: System, outcome: Exit[Any, Any]) -> Any:
     if type(outcome) is Succeeded:
         return outcome.value
     system.world.observer.on_error_escaped(error_of(outcome))
-    return answer_of(outcome)
+    try:
+        return answer_of(outcome)
+    finally:
+        del outcome  # see `answer_of`
 
 
 async def end_of(fiber: Fiber[Sender]) -> Exit[Any, Any]:

@@ -78,7 +78,10 @@ async def run_free(
             raise
         finally:
             run.release()
-        result = result_for_caller(system, outcome)
+        try:
+            result = result_for_caller(system, outcome)
+        finally:
+            del outcome  # see `answer_of`
     if type(result) is Again:
         # The program returned `Again`, which asks us to run another program. `rounds_after`
         # handles any further `Again` in a loop. The first program runs outside of that loop, so
