@@ -81,6 +81,16 @@ def test_a_port_that_one_node_takes_over_from_another_is_not_shared() -> None:
     assert simulate(scenario).value == "bob greets localhost"
 
 
+def test_a_port_that_was_shared_is_reached_once_a_node_binds_it_on_loopback() -> None:
+    async def scenario(sim: Simulation) -> str:
+        for node in await servers(sim, "ann", "bob"):
+            sim.crash(node)
+        await servers(sim, "eve", host="127.0.0.1")
+        return await greeting("127.0.0.1")
+
+    assert simulate(scenario).value == "eve greets localhost"
+
+
 def test_a_node_that_binds_to_loopback_is_not_reached_by_its_name() -> None:
     async def scenario(sim: Simulation) -> None:
         await servers(sim, "ann", host="127.0.0.1")

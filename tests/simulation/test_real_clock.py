@@ -11,11 +11,14 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from datetime import UTC, date, datetime
 from functools import partial
+from importlib import import_module
+from pathlib import Path
 from typing import Any
 
 import pydantic
 import pytest
 import sqlalchemy
+from django.db import models
 
 from effactor import Actor
 from effactor.errors import EscapedEffect
@@ -150,6 +153,20 @@ def test_the_default_of_a_column_counts_as_the_users_code() -> None:
         engine.dispose()
 
     assert "the real clock of time.time" in str(error_of(scenario))
+
+
+def test_the_default_of_a_django_field_counts_as_the_users_code() -> None:
+    made: Any = models.FloatField(default=time.time)
+    assert "the real clock of time.time" in str(error_of(made.get_default))
+
+
+def test_an_import_may_read_a_saved_clock(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    def scenario() -> None:
+        del sys.modules[import_module("stamped").__name__]
+
+    (tmp_path / "stamped.py").write_text(f"from {__name__} import Saved\nLOADED = Saved()")
+    monkeypatch.syspath_prepend(tmp_path)
+    assert error_of(scenario) is None
 
 
 def test_a_librarys_own_saved_clock_fails_no_search() -> None:
