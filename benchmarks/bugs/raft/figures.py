@@ -47,8 +47,8 @@ def _rows(effort: Effort) -> list[Row]:
             f"of {len(ours)}",
             at_least(len(ours)),
         ),
-        _time_row(of_all, "simloop", baseline=3),
-        _time_row(of_all, "detangle", baseline=6),
+        _time_row(of_all, "simloop", baseline=6.4),
+        _time_row(of_all, "detangle", baseline=20),
         Row(
             TOPIC,
             "simulators in which the twin fails",
