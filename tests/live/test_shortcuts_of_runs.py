@@ -34,6 +34,7 @@ from effactor import (
     run_free,
     scoped,
 )
+from effactor_interpreters.fibers.outcomes import FUEL
 from effactor_interpreters.live.world import LiveWorld
 from effactor_interpreters.runtime.system.actor_system import system_of
 from effactor_interpreters.simulation.exploration.trials import without_gc
@@ -228,6 +229,33 @@ async def test_a_late_timer_counts_from_the_start_of_its_timeout(unhurried: Acto
         blocking = free_call(setattr, clock, "return_value", began + 3600)
         with pytest.raises(Timeout):
             await unhurried.run_free(blocking.then(free_call(asyncio.Event().wait)).timeout(600))
+
+
+async def test_a_late_timer_is_set_before_those_of_its_program(unhurried: ActorSystem) -> None:
+    loop = asyncio.get_running_loop()
+    with mock.patch.object(loop, "call_at", wraps=loop.call_at) as call_at:
+        await unhurried.run_free(free_sleep(0.001).timeout(600))
+    of_timeout, of_sleep = (call.args[0] for call in call_at.call_args_list)
+    assert of_timeout > of_sleep
+
+
+async def test_a_run_does_not_serve_a_fiber_that_is_out_of_fuel(unhurried: ActorSystem) -> None:
+    @program
+    def busy() -> Do[None]:
+        for _ in range(FUEL):
+            yield from free_call(int)
+
+    callback = mock.Mock()
+    asyncio.get_running_loop().call_soon(callback)
+    await unhurried.run_free(busy())
+    callback.assert_called_once()
+
+
+async def test_an_eager_call_does_not_send_as_its_run(unhurried: ActorSystem) -> None:
+    async def sender() -> object:
+        return system_of(unhurried).running
+
+    assert without_waiting(unhurried.run_free(free_call(sender))) is None
 
 
 async def test_an_eager_call_has_its_own_named_task_and_context(unhurried: ActorSystem) -> None:
