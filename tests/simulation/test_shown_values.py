@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import random
 import re
+from collections import deque
 from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, override
@@ -38,7 +39,9 @@ async def pay(order: str) -> None:
     GATEWAY.orders.append(order)
 
 
-@pytest.mark.parametrize("shown", [GATEWAY.orders, {"orders": GATEWAY.orders}, GATEWAY, None])
+@pytest.mark.parametrize(
+    "shown", [GATEWAY.orders, {"orders": GATEWAY.orders}, deque([GATEWAY.orders]), GATEWAY, None]
+)
 def test_an_error_has_the_values_of_the_failing_run(shown: object) -> None:
     async def scenario() -> None:
         GATEWAY.orders.clear()
