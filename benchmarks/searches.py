@@ -6,6 +6,7 @@ No search shrinks or explains its failure, because the tools differ in how much 
 from __future__ import annotations
 
 import asyncio
+import gc
 import time
 from collections.abc import Callable, Coroutine
 from contextlib import suppress
@@ -103,6 +104,8 @@ def with_simloop(test: Test, orders: int, seed: int = 0, latency: Latency | None
             loop.net.set_defaults(latency=latency)
         await test()
 
+    # It collects garbage after each run, and should not pay for the benchmark's own objects.
+    gc.freeze()
     timed = _TimedTest(with_latency)
     report = simloop.explore(timed.run, range(seed * orders, (seed + 1) * orders))
     if report is not None and timed.failed is None:

@@ -103,15 +103,15 @@ async def rows(effort: Effort) -> list[Row]:
         _orders_a_second(effort, "200 programs with 2 asks each", asking(200, 2)),
         _orders_a_second(effort, "Raft on UDP with faults", raft, RAFT_FAULTS),
         *await _against_peers(
-            effort, "3 tasks x 2", _plain(sharing_a_lock(3, 2)), 100, simloop=0.9, detangle=4.6
+            effort, "3 tasks x 2", _plain(sharing_a_lock(3, 2)), 100, simloop=5.4, detangle=4.6
         ),
         *await _against_peers(
-            effort, "20 tasks x 20", _plain(sharing_a_lock(20, 20)), 10, simloop=6.4, detangle=6.4
+            effort, "20 tasks x 20", _plain(sharing_a_lock(20, 20)), 10, simloop=8, detangle=6.2
         ),
         *await _against_peers(
-            effort, "10 timers x 20", _plain(sleeping(10, 20)), 20, simloop=5.2, detangle=8.8
+            effort, "10 timers x 20", _plain(sleeping(10, 20)), 20, simloop=7.9, detangle=8.8
         ),
-        *await _against_peers(effort, "Raft on TCP", _correct_raft, 20, simloop=7.4, detangle=13),
+        *await _against_peers(effort, "Raft on TCP", _correct_raft, 20, simloop=11, detangle=13),
     ]
 
 

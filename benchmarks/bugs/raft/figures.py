@@ -47,7 +47,7 @@ def _rows(effort: Effort) -> list[Row]:
             f"of {len(ours)}",
             at_least(len(ours)),
         ),
-        _time_row(of_all, "simloop", baseline=6.4),
+        _time_row(of_all, "simloop", baseline=15),
         _time_row(of_all, "detangle", baseline=20),
         Row(
             TOPIC,
