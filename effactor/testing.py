@@ -12,8 +12,7 @@ names need neither Hypothesis nor pytest.
 
 from typing import TYPE_CHECKING
 
-from effactor._internal.arguments import import_optional
-from effactor._internal.lazy import public_names
+from effactor._internal.lazy import Extra, public_names
 
 if TYPE_CHECKING:
     from effactor_interpreters.simulation.stepping.cancel_anywhere import cancel_anywhere
@@ -33,12 +32,8 @@ _LAZY_NAMES = {
     "explore_races": "effactor_interpreters.testing.races.comparing.exploring",
     "worlds": "effactor_interpreters.testing.hypothesis_worlds",
 }
-_NEED_HYPOTHESIS = dict.fromkeys(("World", "check_laws", "worlds"), "hypothesis")
+_HYPOTHESIS = Extra(package="hypothesis", library="Hypothesis", name="testing")
+_NEEDS = dict.fromkeys(("World", "check_laws", "worlds"), _HYPOTHESIS)
 
 if not TYPE_CHECKING:
-    _load, __dir__ = public_names(__name__, _LAZY_NAMES, needs=_NEED_HYPOTHESIS)
-
-    def __getattr__(name: str) -> object:
-        if name in _NEED_HYPOTHESIS:
-            import_optional(f"{__name__}.{name}", "hypothesis", "Hypothesis", "testing")
-        return _load(name)
+    __getattr__, __dir__ = public_names(__name__, _LAZY_NAMES, needs=_NEEDS)

@@ -7,37 +7,61 @@ They load late for two reasons: the packages of values must not import an interp
 from __future__ import annotations
 
 import sys
+import time
 from collections.abc import Callable, Iterable, Mapping
 from importlib import import_module
-from types import FrameType, GenericAlias
+from types import GenericAlias
+from typing import NamedTuple
+
+from effactor._internal.arguments import import_optional
+
+
+class Extra(NamedTuple):
+    """An optional library: its package, its name in errors, and the extra that installs it."""
+
+    package: str
+    library: str
+    name: str
+
+
+class _NameInFrozenTime(str):
+    """A name that `dir` has listed while freezegun was active. Reading it loads nothing.
+
+    freezegun replaces `datetime`, and then reads each name that `dir` lists in each module. That
+    would import all of effactor, whose tables of types would keep the fake class for good. See
+    `_get_module_attributes` in https://github.com/spulec/freezegun/blob/1.5.5/freezegun/api.py
+    This class can go once freezegun reads `vars(module)`.
+    """
+
+    __slots__ = ()
 
 
 def public_names(
     module: str,
     homes: Mapping[str, str] | None = None,
     submodules: Iterable[str] = (),
-    needs: Mapping[str, str] | None = None,
+    needs: Mapping[str, Extra] | None = None,
 ) -> tuple[Callable[[str], object], Callable[[], list[str]]]:
     """Return a lazy `__getattr__` and a `__dir__` for a module that defines `__all__`.
 
     Put the call under `if not TYPE_CHECKING:`. A type checker that sees a module-level
     `__getattr__` accepts every name, including misspelled ones.
 
-    `dir` lists all of `__all__`. But some tools read each name that `dir` lists in each imported
-    module, and would thereby import all of effactor. So freezegun and `inspect.getmembers` get only
-    the names that are loaded, unless `help` is asking. See `_get_module_attributes` in
-    https://github.com/spulec/freezegun/blob/1.5.5/freezegun/api.py
-
     Args:
         homes: Maps each lazily loaded name to the module that defines it.
         submodules: Submodules to import when they are first accessed as attributes.
-        needs: Maps a name to the package without which it cannot be loaded. `dir` omits the name
-            if that package is missing, because `help` and completion would fail on it.
+        needs: Maps a name to the extra without which it cannot be loaded. `dir` omits the name
+            if that extra is missing, because `help` and completion would fail on it.
     """
     lazy_names = homes or {}
     submodule_names = frozenset(submodules)
+    extras = needs or {}
 
     def load(name: str) -> object:
+        if type(name) is _NameInFrozenTime:
+            raise AttributeError(f"{module}.{name} is not loaded yet")
+        if name in extras:
+            import_optional(f"{module}.{name}", *extras[name])
         if name in lazy_names:
             value = getattr(import_module(lazy_names[name]), name)
             vars(sys.modules[module])[name] = value
@@ -54,27 +78,16 @@ def public_names(
         raise AttributeError(text, name=name, obj=sys.modules[module])
 
     def names() -> list[str]:
-        variables = vars(sys.modules[module])
-        public: list[str] = variables["__all__"]
-        loaded = {*public, *submodule_names} & variables.keys()
-        if _is_scanning(sys._getframe(1)):
-            return sorted(loaded)
         from importlib.util import find_spec  # imported late, to keep `import effactor` fast
 
-        missing = {name for name, package in (needs or {}).items() if not find_spec(package)}
-        return sorted(loaded.union(public) - missing)
+        variables = vars(sys.modules[module])
+        public: set[str] = {*variables["__all__"], *(submodule_names & variables.keys())}
+        public -= {name for name, extra in extras.items() if not find_spec(extra.package)}
+        if getattr(time.time, "__module__", None) == "freezegun.api":
+            return sorted(map(_NameInFrozenTime, public))
+        return sorted(public)
 
     return load, names
-
-
-def _is_scanning(caller: FrameType) -> bool:
-    """Return whether the *caller* of `dir` is going to read each name, and not for `help`."""
-    if caller.f_globals.get("__name__") not in {"freezegun.api", "inspect"}:
-        return False
-    frame: FrameType | None = caller
-    while frame is not None and getattr(frame.f_globals.get("__spec__"), "name", "") != "pydoc":
-        frame = frame.f_back
-    return frame is None
 
 
 def lazy_module(name: str) -> object:

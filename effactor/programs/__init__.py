@@ -11,7 +11,7 @@ operations on actors in `effactor.actors`.
 # * `_structure`: how programs are compared, hashed, pickled and written by `repr`; the advice for
 #   an argument that is not a program
 # * `_do`, `_forgotten`: `@program`; refuses a definition with a forgotten `yield from`
-# * `_as_text`: refuses a program as part of a string, where its result is meant
+# * `_as_text`: refuses a program in a string or in a comparison, where its result is meant
 # * `_used_iterators`, `_loops`: refuses a second run of a workflow or a stream with the same
 #   iterator; finds the values over which a function loops
 # * `_names`: the name of a program or function, and the short form of a value, in traces and errors

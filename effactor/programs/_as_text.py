@@ -1,4 +1,4 @@
-"""Refuse a program as part of a string, where its result is meant.
+"""Refuse a program in a string or in a comparison, where its result is meant.
 
 After `voucher = free_uuid()`, which lacks its `yield from`, an f-string would mail "Uuid()" to the
 customer. The rules are the same in every interpreter:
@@ -8,6 +8,8 @@ customer. The rules are the same in every interpreter:
 * A step and an actor's handler refuse `format`.
 * A handler of operations may print the operation that it gets. Scripts, tests and effactor itself
   may print any program.
+* A function that the engine calls may compare a program only with a program, with None, or with a
+  matcher such as `mock.ANY`. The source cannot tell what `left == wanted` compares.
 """
 
 from __future__ import annotations
@@ -40,6 +42,19 @@ def refuse_as_text(program: object, caller: FrameType, *, is_format: bool) -> No
             raise TypeError(_REFUSAL)
     elif is_format and (call := current_call.get()) is not None:
         raise TypeError(call.unrun_step or _REFUSAL)
+
+
+def refuse_comparison(program: object, value: object, caller: FrameType) -> None:
+    """Raise `TypeError` if *caller* is a workflow, whose *value* can never equal a program."""
+    if value is None or caller.f_back is None or _module_of(caller).startswith(_EFFACTOR_PACKAGES):
+        return
+    is_workflow = _module_of(caller.f_back).startswith(f"{_INTERPRETERS}fibers.")
+    if is_workflow and type(value).__eq__(value, program) is NotImplemented:
+        raise TypeError(
+            f"this is a program, not its result, so it never equals this {type(value).__name__}; "
+            'write "yield from" before the call that builds it, or first test '
+            "isinstance(..., Program)"
+        )
 
 
 def _may_be_handled_operation(program: object, engine: FrameType) -> bool:

@@ -18,6 +18,7 @@ from effactor.stream_agents import App
 
 EMPTY = 0
 NAP = free_sleep(1)
+PAUSES = (NAP,)
 State = enum.Enum("State", "OPEN")
 
 def free_seat(): ...
@@ -167,6 +168,7 @@ def test_a_mistake_is_refused_at_its_line(body: str) -> None:
         "return other == earlier()",
         "return earlier() != other.step",
         "return earlier() in other",
+        "return earlier() in PAUSES",
         "one = earlier()\ntwo = later()\nreturn one == two",
         "def inner(earlier): earlier()",
         "Stock.audit()",
