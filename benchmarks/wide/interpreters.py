@@ -87,7 +87,7 @@ async def simulated(effort: Effort, _folder: Path) -> list[Row]:
         effort,
         "simulator",
         200,
-        partial(asyncio.to_thread, ours),
+        lambda feature, size: asyncio.to_thread(ours, feature, size),
         "asyncio.run",
         lambda feature, size: asyncio.to_thread(asyncio.run, test(feature, size)),
     )

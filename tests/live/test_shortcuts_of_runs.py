@@ -55,9 +55,9 @@ async def echo(value: int) -> int:
 
 @program
 def saga(ref: ActorRef[int], number: int) -> Do[int, Any]:
-    first = yield from free_ask(ref, number, timeout=5)
-    second = yield from free_ask(ref, number).timeout(5).retry(2)
-    rest = yield from gather([free_ask(ref, number), free_call(echo, number)])
+    first: int = yield from free_ask(ref, number, timeout=5)
+    second: int = yield from free_ask(ref, number).timeout(5).retry(2)
+    rest: list[int] = yield from gather([free_ask(ref, number), free_call(echo, number)])
     return first + second + sum(rest)
 
 
@@ -87,6 +87,11 @@ async def test_a_run_that_never_waits_sets_no_timer_and_keeps_its_caller_running
     with mock.patch.object(asyncio.get_running_loop(), "call_at") as call_at:
         assert without_waiting(unhurried.run_free(saga(ref, 1))) == 4
     call_at.assert_not_called()
+
+
+async def test_nor_does_an_ask_after_a_tell_wait(unhurried: ActorSystem) -> None:
+    ref = await unhurried.spawn(Echo)
+    assert without_waiting(unhurried.run_free(free_tell(ref, 1).then(free_ask(ref, 2)))) == 2
 
 
 async def test_a_small_run_takes_few_calls(unhurried: ActorSystem) -> None:

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import inspect
 import sys
-from functools import lru_cache, partial
+from functools import partial
 from types import FunctionType, NoneType
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast, override
 
-from effactor._internal import lazy_annotations
 from effactor._internal.fields import fields
+from effactor._internal.lazy_annotations import cached_signature
 from effactor._internal.quoting import class_of, quoted
 from effactor.actors._ask_tell_stop import Ask, AskEphemeral, Stop, Tell
 from effactor.actors._methods import is_method_message
@@ -145,33 +145,10 @@ def _unwrapped(function: Any, args: tuple[Any, ...], kwargs: dict[str, Any]) -> 
     return _Invocation(function, args, kwargs)
 
 
-@lru_cache(maxsize=1024)
-def _signature_of_function(function: Callable[..., Any], *, is_method: bool) -> inspect.Signature:
-    signature = lazy_annotations.signature(function)
-    parameters = list(signature.parameters.values())
-    # Drop the `self` parameter of a bound method. If the first parameter is `*args`, keep it.
-    if is_method and parameters and parameters[0].kind is not inspect.Parameter.VAR_POSITIONAL:
-        return signature.replace(parameters=parameters[1:])
-    return signature
-
-
-def _signature(function: Any) -> inspect.Signature:
-    """A cached `inspect.signature`, which is slow.
-
-    For a bound method we cache the underlying function, so that the cache does not keep `self`
-    alive.
-    """
-    if inspect.ismethod(function):
-        return _signature_of_function(function.__func__, is_method=True)
-    if class_of(function) in {FunctionType, type}:
-        return _signature_of_function(function, is_method=False)
-    return lazy_annotations.signature(function)
-
-
 def _bind_arguments(invocation: _Invocation) -> inspect.BoundArguments | None:
     """Bind the arguments to the function's parameters, or return None if that is impossible."""
     try:
-        return _signature(invocation.function).bind(*invocation.args, **invocation.kwargs)
+        return cached_signature(invocation.function).bind(*invocation.args, **invocation.kwargs)
     except TypeError, ValueError:
         return None
 
@@ -265,7 +242,7 @@ def why_arguments_do_not_fit(call: Call[Any]) -> str:
     if class_of(plain) is not FunctionType or vars(plain).keys() & {"__wrapped__", "__signature__"}:
         return ""
     try:
-        _signature(function).bind(*args, **kwargs)
+        cached_signature(function).bind(*args, **kwargs)
     except TypeError as error:
         return f"{plain.__name__}: {error}"
     return ""

@@ -20,7 +20,7 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast, final, override
 
-from effactor._internal.lazy_annotations import signature
+from effactor._internal.lazy_annotations import cached_signature
 from effactor._internal.quoting import quoted
 from effactor._steps.scopes import current_scope
 from effactor.actors._errors import ActorStopped, MailboxFull
@@ -337,7 +337,8 @@ def _content_of(where: str, system: System, program: AnyProgram, *, is_compared:
         return _Content(name, program, handlers)
     arguments: object = [call.args, call.kwargs]
     with suppress(TypeError):  # if the arguments do not fit, the run itself reports that
-        bound = signature(cast("Any", call.function).function).bind(*call.args, **call.kwargs)
+        function = cast("Any", call.function).function
+        bound = cached_signature(function).bind(*call.args, **call.kwargs)
         bound.apply_defaults()
         arguments = dict(bound.arguments)
     scope = current_scope.get()
