@@ -28,6 +28,7 @@ import functools
 import inspect
 import re
 import sys
+from annotationlib import Format, get_annotations
 from contextvars import ContextVar
 from types import CodeType, CoroutineType, FunctionType, MethodType
 from typing import (
@@ -89,7 +90,6 @@ def slotted(cls: P) -> P:
     exec(_init_code(names), vars(sys.modules[cls.__module__]), namespace)  # noqa: S102 - as dataclasses do
     init = namespace["make_init"](on_build.get)
     init.__qualname__ = f"{cls.__qualname__}.__init__"
-    init.__annotations__ = {**annotations, "return": None}
     # Move the defaults from the class body to `__init__`, because a class attribute would conflict
     # with the slot of the same name.
     init.__defaults__ = tuple(body.pop(name) for name in names if name in body) or None
@@ -97,8 +97,28 @@ def slotted(cls: P) -> P:
     body["_field_names"] = names
     # Sort the slots. Their order affects the hashes of traces, so it must not change.
     body["__slots__"] = tuple(sorted(annotations))
+    body |= _namespace_cell(cls)
     # `__slots__` cannot be added to an existing class, so we create a new class.
-    return cast("P", type(cls.__name__, cls.__bases__, body))
+    new = type(cls.__name__, cls.__bases__, body)
+
+    def annotate(form: Format) -> dict[str, Any]:
+        return {**get_annotations(new, format=form), "return": None}
+
+    init.__annotate__ = annotate
+    return cast("P", new)
+
+
+def _namespace_cell(cls: type[Any]) -> dict[str, object]:
+    """Return the entry of a class body with which the annotations of *cls* move to the new class.
+
+    Annotations read the namespace of their class through a cell, which would keep *cls* alive.
+    """
+    for owner in (cls, *filter(inspect.isfunction, vars(cls).values())):
+        annotate: Any = getattr(owner, "__annotate__", None)
+        if annotate and "__classdict__" in annotate.__code__.co_freevars:
+            index = annotate.__code__.co_freevars.index("__classdict__")
+            return {"__classdictcell__": annotate.__closure__[index]}
+    return {}
 
 
 @functools.cache
