@@ -16,8 +16,6 @@ A page whose Python reads ``DATABASE_URL`` or ``REDIS_URL`` gets the URL of a pr
 Lines that are no script have the fence ``text``, and a test of their own: see ``fragments.py``.
 """
 
-from __future__ import annotations
-
 import gc
 import linecache
 import os
@@ -30,6 +28,7 @@ import subprocess
 import sys
 import tempfile
 import weakref
+from collections.abc import Generator, Iterator
 from contextlib import ExitStack, redirect_stdout
 from doctest import ELLIPSIS, NORMALIZE_WHITESPACE, REPORT_NDIFF, OutputChecker
 from doctest import Example as Expected
@@ -53,8 +52,6 @@ from sybil.evaluators.python import PythonEvaluator
 from sybil.parsers.myst import CodeBlockParser, PythonCodeBlockParser
 
 if TYPE_CHECKING:
-    from collections.abc import Generator, Iterator
-
     from sybil.typing import Evaluator
 
 

@@ -5,8 +5,6 @@ The plugin hatch-fancy-pypi-readme could make the same changes, but it cannot re
 `[project.urls]`, so the public addresses would stand in two places.
 """
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 from typing import Any

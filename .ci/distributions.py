@@ -9,8 +9,6 @@ With the option `--readme`, only those examples run. That works on macOS and Win
 
 # ruff: noqa: S603 - it starts uv, pip and git
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

@@ -14,8 +14,6 @@ Rejected: `mutmut run`. It keeps results after an edit of a fixture or of anothe
 starts pytest for each mutant, which takes much longer than most tests.
 """
 
-from __future__ import annotations
-
 import ast
 import difflib
 import math
@@ -24,6 +22,7 @@ import os
 import shutil
 import sys
 from collections import Counter, defaultdict
+from collections.abc import Iterator
 from concurrent.futures import ProcessPoolExecutor
 from contextlib import chdir, redirect_stderr, redirect_stdout
 from enum import Enum
@@ -37,7 +36,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 import libcst
 import pytest
 from mutmut.configuration import config
-from mutmut.mutation.file_mutation import mutate_file_contents
+from mutmut.mutation.file_mutation import MutatedFile, mutate_file_contents
 from mutmut.mutation.mutators import mutation_operators
 from mutmut.mutation.trampoline import set_mutant_under_test
 from mutmut.state import state
@@ -49,10 +48,8 @@ from rich.console import Console
 from rich.progress import BarColumn, MofNCompleteColumn, Progress, TimeRemainingColumn
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
     from multiprocessing.connection import Connection
 
-    from mutmut.mutation.file_mutation import MutatedFile
 
 ROOT: Final = Path(__file__).resolve().parents[1]
 PACKAGES: Final = (Path("effactor"), Path("interpreters/effactor_interpreters"))

@@ -4,8 +4,6 @@ Only the text of an output is stored. Our diagrams are HTML with style sheets, w
 repository may remove. The documentation runs the notebooks again, and shows the diagrams.
 """
 
-from __future__ import annotations
-
 from importlib import import_module
 from pathlib import Path
 from tempfile import TemporaryDirectory

@@ -5,8 +5,6 @@
 
 # ruff: noqa: S603 - it starts uv and pytest
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from pathlib import Path

@@ -9,8 +9,6 @@ published file can never be changed.
 
 # ruff: noqa: S603, S607 - it starts git
 
-from __future__ import annotations
-
 import re
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Measure each topic in a process of its own, and print its rows as soon as it has ended."""
 
-from __future__ import annotations
-
 import argparse
 import multiprocessing
 import os

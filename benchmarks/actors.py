@@ -1,7 +1,5 @@
 """The actors that are measured, and the same handlers on the classic actor."""
 
-from __future__ import annotations
-
 import asyncio
 from dataclasses import dataclass
 

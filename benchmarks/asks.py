@@ -1,7 +1,5 @@
 """Asks: one after another, and many at once."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from dataclasses import replace

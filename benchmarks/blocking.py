@@ -1,13 +1,12 @@
 """Actors with `dispatcher="thread"`: the time of messages, also against pykka, and their memory."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from importlib import import_module
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 from benchmarks.actors import CountingBlocking, Get, Handled, PlainState
 from benchmarks.asks import one_by_one
@@ -15,9 +14,6 @@ from benchmarks.durable import in_a_loop, in_a_process
 from benchmarks.measuring import Case, Effort, Row, at_most, compare, overhead
 from benchmarks.memory import resident
 from effactor import Actor, ActorRef, ActorSystem, handler
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 TOPIC = "blocking"
 

@@ -1,7 +1,5 @@
 """Durable runs in an ordinary month: a long run with many signals, and a run behind a batch."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from pathlib import Path

@@ -6,8 +6,6 @@ Calls of built-in functions, such as `len` or `socket.send`, are counted separat
 depend a little on the version of Python.
 """
 
-from __future__ import annotations
-
 import sys
 import threading
 from collections import Counter

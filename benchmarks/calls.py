@@ -4,11 +4,9 @@ A count notices a regression that the noise of a time would hide. The runtime re
 decide when it yields to the event loop. We stop that clock, so that a slow machine counts the same.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from functools import partial
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 from unittest.mock import patch
 
 from benchmarks.actors import Awaited, Get, Pause
@@ -31,7 +29,7 @@ TOPIC = "calls"
 
 MESSAGE: Final = Get(1)
 
-Work: TypeAlias = Callable[[ActorSystem, int], Awaitable[object]]
+type Work = Callable[[ActorSystem, int], Awaitable[object]]
 """Repeats one operation so many times."""
 
 

@@ -1,7 +1,5 @@
 """The topics of `python -m benchmarks`. Each is a module with a function `rows`."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 from importlib import import_module

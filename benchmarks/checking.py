@@ -4,9 +4,8 @@ Each state has a renamed and a converted field, which is the dearest case. The c
 process, whose start counts. `--quick` does not change the size, because the limits depend on it.
 """
 
-from __future__ import annotations
-
 import time
+from collections.abc import Mapping
 from concurrent.futures import ProcessPoolExecutor
 from contextlib import redirect_stdout
 from dataclasses import dataclass
@@ -14,7 +13,7 @@ from functools import partial
 from io import StringIO
 from multiprocessing import get_context
 from tempfile import TemporaryDirectory
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, override
+from typing import Any, Final, NamedTuple, override
 
 from benchmarks.measuring import Effort, Row, at_most
 from benchmarks.table_workers import memory
@@ -23,9 +22,6 @@ from effactor.cli._main import main
 from effactor.durable import Durable
 from effactor_interpreters.durable.interpreter import sql_engine_of
 from effactor_interpreters.storage.transactions import execute_many
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
 
 TOPIC = "check"
 

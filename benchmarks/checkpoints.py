@@ -3,8 +3,6 @@
 The function does nothing. The processor time of Postgres is included.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from itertools import count

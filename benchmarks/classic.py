@@ -6,16 +6,14 @@ differ only in how a message finds its handler, and in whether that is awaited: 
 class attribute that says so would cost a branch per message.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import logging
 from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable, Iterable
-from typing import Any, TypeAlias, override
+from typing import Any, override
 
-Reply: TypeAlias = asyncio.Future[Any]
+type Reply = asyncio.Future[Any]
 
 _LOG = logging.getLogger(__name__)
 

@@ -4,8 +4,6 @@ Every alternative asks the same actors. Both sides repeat their one thing in a l
 do-block, or a coroutine.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import Awaitable, Callable, Coroutine

@@ -8,8 +8,6 @@ the trip in which a connection prepares a statement for its first use.
 This module uses only the public API, so that it can also measure an older commit.
 """
 
-from __future__ import annotations
-
 import asyncio
 import gc
 from collections.abc import AsyncGenerator, Awaitable, Callable, Generator
@@ -18,7 +16,7 @@ from functools import partial
 from importlib import import_module
 from itertools import count
 from statistics import median
-from typing import Final, NamedTuple, TypeAlias, override
+from typing import Final, NamedTuple, override
 from unittest.mock import patch
 
 from benchmarks.durable import MILLI, at_once
@@ -112,7 +110,7 @@ class Work(NamedTuple):
     prepare: Callable[[], Awaitable[object]] = _no_preparation
 
 
-Opener: TypeAlias = Callable[[str, int], AbstractAsyncContextManager[Work]]
+type Opener = Callable[[str, int], AbstractAsyncContextManager[Work]]
 """Opens a load of some size on the database of a URL."""
 
 

@@ -1,7 +1,5 @@
 """Actors that count what they handle: a load tells whether a message was lost."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from functools import partial

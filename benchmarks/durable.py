@@ -7,8 +7,6 @@ is what no durable step can avoid: one row, appended and committed with the same
 files are in the current folder, because the folder for temporary files may be in memory.
 """
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import io

@@ -3,8 +3,6 @@
 doeff runs its programs in a virtual machine that is written in Rust.
 """
 
-from __future__ import annotations
-
 from asyncio import to_thread
 from collections.abc import Callable, Generator
 from dataclasses import dataclass

@@ -3,8 +3,6 @@
 Handlers that await run as actors whose handlers may overlap, and cost more.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from functools import partial
 from importlib import import_module

@@ -5,8 +5,6 @@ The work is in other processes, so these rows compare wall-clock times. A peer i
 own: see tests/support/ray_cluster.py.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import multiprocessing

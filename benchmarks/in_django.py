@@ -14,8 +14,6 @@ for a test that starts nothing. The first test of a process also pays for import
 Each sample has a process of its own, because Django can be configured only once.
 """
 
-from __future__ import annotations
-
 import multiprocessing
 import time
 from collections.abc import Callable

@@ -5,8 +5,6 @@ With an inbox, each grant opens a new inbox. With a signal, all grants use one n
 knows how to reach the run. SQLite syncs each commit.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
 from functools import partial

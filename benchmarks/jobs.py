@@ -4,8 +4,6 @@ The cost of a call is the processor time of the sender and of the server togethe
 meanwhile. DBOS gets the same job into a queue that deduplicates by the tenant.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Awaitable, Callable

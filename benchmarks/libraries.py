@@ -4,8 +4,6 @@ The handlers are alike: `async def` where the library has it, a field of a messa
 answered, what was handled is counted.
 """
 
-from __future__ import annotations
-
 import asyncio
 from abc import ABC, abstractmethod
 from collections.abc import Sequence

@@ -4,8 +4,6 @@ Each asker is a task, as a request of a service is. Each row compares with a cla
 that has the same feature, or with the same saga written by hand.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Awaitable, Callable

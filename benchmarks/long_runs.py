@@ -4,8 +4,6 @@ Each test runs in a process of its own, with the default options. The figures in
 that process, the search, the text of the report, the failure page and a replay of the token.
 """
 
-from __future__ import annotations
-
 import asyncio
 import sys
 import time

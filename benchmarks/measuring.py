@@ -9,15 +9,13 @@ A target guards against a regression. It is a *baseline*, the measured figure th
 with the margin for that kind of figure. README.md names the few targets that are fixed limits.
 """
 
-from __future__ import annotations
-
 import argparse
 import gc
 import time
 from collections.abc import Awaitable, Callable, Coroutine, Sequence
 from dataclasses import dataclass
 from statistics import median
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 # A figure may be worse than its baseline by this factor.
 COUNT_MARGIN: Final = 1.1
@@ -27,7 +25,6 @@ TIME_MARGIN: Final = 3  # the speed of our machine varies that much from day to 
 
 MICRO: Final = 1e6
 _ALIKE: Final = 1.2  # up to this factor between rounds, their median says enough
-_Size = TypeVar("_Size")
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,7 +45,7 @@ class Effort:
         """Scale the size of a sample."""
         return max(1, round(size * self.scale))
 
-    def size(self, usual: _Size, *, tiny: _Size) -> _Size:
+    def size[Size](self, usual: Size, *, tiny: Size) -> Size:
         """Choose a size on which the figure depends, so that a quick run must not scale it."""
         return tiny if self.is_tiny else usual
 

@@ -6,8 +6,6 @@ what allocators lose. Each actor has a name, a registry entry and a ref, and has
 handled one message.
 """
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import multiprocessing

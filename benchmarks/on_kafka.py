@@ -4,8 +4,6 @@
 server. Each sample is a new process and a new group, which reads a backlog from its beginning.
 """
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

@@ -6,8 +6,6 @@ of DBOS, `def` and `async def`, the cheaper one counts. Steps do nothing. The *f
 durable step can avoid: one row, appended and committed through asyncpg.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal

@@ -4,8 +4,6 @@ Both do nothing, and share a client and a development server. The processor time
 process, which has the client and both workers. The start and the end of a run are included.
 """
 
-from __future__ import annotations
-
 import sys
 from datetime import timedelta
 from functools import partial

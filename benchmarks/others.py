@@ -5,8 +5,6 @@ of their own. CPU time counts all threads, and not the time in which pykka's thr
 other.
 """
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import multiprocessing

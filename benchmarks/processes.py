@@ -6,8 +6,6 @@ takes one entry at a time and deletes it after its work. It has no limit, claims
 It needs `redis-server`, which it starts on a free port of the loopback interface.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import socket

@@ -4,8 +4,6 @@ Each row compares with a classic asyncio actor that does the same work. The targ
 these settings are in `calls` and `load`.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from typing import Any, override

@@ -1,7 +1,5 @@
 """Programs: what a do-block's operation costs, against a loop that calls the same handler."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 from typing import Any
 

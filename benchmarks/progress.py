@@ -5,8 +5,6 @@ processes, and the cost is the processor time of each. An entry is the time at w
 so a reader knows its delay. The readers of DBOS use LISTEN, which is its quickest form.
 """
 
-from __future__ import annotations
-
 import asyncio
 import multiprocessing
 import time
@@ -15,7 +13,8 @@ from concurrent.futures import ProcessPoolExecutor
 from contextlib import asynccontextmanager
 from importlib import import_module
 from statistics import median
-from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
+from threading import Barrier
+from typing import Final, NamedTuple
 
 from benchmarks.durable import MILLI, OURS, in_a_loop
 from benchmarks.measuring import TIME_MARGIN, Comparison, Effort, Row, at_most, overhead
@@ -24,9 +23,6 @@ from effactor import ActorSystem, Do, free_call, program
 from effactor.durable import Durable
 from effactor.programs import step_progress
 
-if TYPE_CHECKING:
-    from threading import Barrier
-
 TOPIC = "progress"
 
 PAUSE: Final = 0.02  # seconds between two entries of a run
@@ -34,9 +30,9 @@ MAY_WRITE: Final = asyncio.Event()
 """Each step writes one entry, and then waits for this, until all readers have connected."""
 _TIMEOUT: Final = 300  # seconds
 
-Start: TypeAlias = Callable[[str, int], Awaitable[object]]
+type Start = Callable[[str, int], Awaitable[object]]
 """Starts a run of this id, which writes so many entries."""
-Read: TypeAlias = Callable[[str], AsyncIterator[float]]
+type Read = Callable[[str], AsyncIterator[float]]
 
 
 class Load(NamedTuple):

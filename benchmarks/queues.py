@@ -6,8 +6,6 @@ syncs each commit, and Redis stores nothing on disk. For the rows with a delay, 
 request to Postgres back. It has a process of its own, so its processor time is not counted.
 """
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import multiprocessing
@@ -18,7 +16,7 @@ from functools import partial
 from importlib import import_module
 from multiprocessing.queues import Queue
 from selectors import SelectSelector
-from typing import Final, NamedTuple, TypeAlias
+from typing import Final, NamedTuple
 from urllib.parse import urlsplit
 
 from benchmarks.commits import BACKLOG, Opener
@@ -47,7 +45,7 @@ class RedisServer(NamedTuple):
         return time.process_time() + used["used_cpu_user"] + used["used_cpu_sys"]
 
 
-AnyServer: TypeAlias = Server | RedisServer
+type AnyServer = Server | RedisServer
 
 
 class Side(NamedTuple):

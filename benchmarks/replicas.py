@@ -5,8 +5,6 @@ their handlers send nothing. The server counts the statements, including BEGIN, 
 SQLite files are in the current folder, because the folder for temporary files may be in memory.
 """
 
-from __future__ import annotations
-
 import asyncio
 import multiprocessing
 import sqlite3
@@ -21,7 +19,7 @@ from pathlib import Path
 from statistics import median
 from tempfile import TemporaryDirectory
 from threading import Barrier
-from typing import Any, Final, NamedTuple, TypeAlias, override
+from typing import Any, Final, NamedTuple, override
 from uuid import uuid4
 
 from benchmarks.durable import MILLI, in_a_loop, in_a_process
@@ -116,7 +114,7 @@ class SqliteStore:
         return 0.0
 
 
-Store: TypeAlias = PostgresStore | SqliteStore
+type Store = PostgresStore | SqliteStore
 
 
 @contextmanager

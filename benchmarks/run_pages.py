@@ -5,8 +5,6 @@ The runs are copies of those of `tests/support/sample_runs.py`: 70 % have succee
 server together. `--quick` does not change the number of runs, because the figures depend on it.
 """
 
-from __future__ import annotations
-
 import asyncio
 import sys
 import time

@@ -3,8 +3,6 @@
 By hand, a run is a task with a queue, both in a dict. SQLite syncs each commit.
 """
 
-from __future__ import annotations
-
 import asyncio
 from dataclasses import replace
 from functools import partial

@@ -1,7 +1,5 @@
 """A search of the simulator in two processes, against one. It needs two idle cores."""
 
-from __future__ import annotations
-
 import gc
 import time
 from statistics import median

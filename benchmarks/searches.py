@@ -3,8 +3,6 @@
 No search shrinks or explains its failure, because the tools differ in how much of that they do.
 """
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import time

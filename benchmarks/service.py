@@ -4,8 +4,6 @@ The requests go straight to the ASGI application, so the time of a server such a
 top of each. The durable run has three steps, and syncs each commit to a SQLite file.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import MutableMapping
 from functools import partial

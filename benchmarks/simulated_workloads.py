@@ -1,7 +1,5 @@
 """Larger tests, on which `benchmarks.simulator` measures the speed of the default search."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 import time

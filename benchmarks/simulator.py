@@ -3,8 +3,6 @@
 What it takes to find bugs is measured by the topic `raft`, and by the commands of `bugs`.
 """
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import time

@@ -5,8 +5,6 @@ start* imports effactor, and starts and stops a system. It is measured with all 
 and with only those of the standard library, as in an image whose installer has compiled nothing.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import shutil

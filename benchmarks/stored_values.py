@@ -4,8 +4,6 @@ Each large figure is compared with writing and reading the same rows with `json`
 SQLite file, and the broker is in memory.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import AsyncExitStack

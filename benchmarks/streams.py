@@ -4,8 +4,6 @@ faust-streaming conflicts with dbos, so `make bench` installs it in the environm
 Its row is measured there, both sides in one process.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import subprocess

@@ -4,8 +4,6 @@ The server is that of `on_kafka.py`. Each sample has new processes, which restor
 time is processor time, from the start of Python until all of them have partitions and answer.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import subprocess

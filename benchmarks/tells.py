@@ -1,7 +1,5 @@
 """Tells, measured until the last one is handled."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from typing import Any
 

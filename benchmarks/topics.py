@@ -1,7 +1,5 @@
 """Topics in memory, against a queue of asyncio with a task that takes from it: one hop."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from functools import partial

@@ -6,8 +6,6 @@ the same database. Processor time is that of the process and of the server toget
 The sweeps have the default options and pools, and a check that lets them cancel the run, too.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import AsyncGenerator, Awaitable, Callable
 from contextlib import asynccontextmanager

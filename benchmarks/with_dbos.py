@@ -1,7 +1,5 @@
 """DBOS as it comes. On SQLite that is a rollback journal with full sync, which is the default."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import AsyncGenerator, Awaitable, Callable, Generator

@@ -1,7 +1,5 @@
 """huey with its defaults, on Redis or on Postgres. Its consumer has threads as workers."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncGenerator
 from contextlib import asynccontextmanager

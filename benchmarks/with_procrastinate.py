@@ -1,7 +1,5 @@
 """procrastinate with an `async def` task, and a worker that runs many jobs at once."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncGenerator
 from contextlib import asynccontextmanager

@@ -1,7 +1,5 @@
 """pykka: an actor is a thread. Its asks block the thread that asks, and are no coroutines."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from importlib import import_module
 from typing import Any, Final, override

@@ -1,7 +1,5 @@
 """xoscar: its pool of actors lives in this process and on this loop, without sub-processes."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from importlib import import_module
 from itertools import count as counting_from

@@ -5,8 +5,6 @@ Each run builds its program anew, as a request would. By hand, an actor is a tas
 awaits `asyncio.sleep(0)`.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from functools import partial

@@ -1,7 +1,5 @@
 """Sphinx configuration. The build needs no network: there is no intersphinx."""
 
-from __future__ import annotations
-
 import collections.abc
 import json
 import re

@@ -3,8 +3,6 @@
 The command line is an extra: it needs packages that the library does not.
 """
 
-from __future__ import annotations
-
 import sys
 from importlib.util import find_spec
 from typing import Final

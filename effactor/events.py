@@ -5,8 +5,6 @@ Each message has a number, called its span. An event about a message has that sp
 span of the message that the sender was handling, so you can trace each message to its cause.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, final, override
 

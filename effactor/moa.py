@@ -7,15 +7,12 @@ Capabilities", 2024. A layer is a flow.
 # pyright: reportUnknownMemberType=false, reportUnknownVariableType=false
 # pyright: reportUnknownArgumentType=false
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
-from typing import TYPE_CHECKING, Any, Generic, Self, TypeAlias, Unpack, overload
+from typing import TYPE_CHECKING, Any, Self, TypeAlias, Unpack, overload
 
 from effactor._internal.arguments import Duration, check_type, count, seconds
 from effactor._internal.lazy import public_names
 from effactor._internal.quoting import quoted
-from effactor._internal.typevars import In, Out, R, T
 from effactor.actors._actor import Actor
 from effactor.actors._supervision import ShutdownMode, When
 from effactor.actors._task import Assignment
@@ -31,13 +28,13 @@ if not TYPE_CHECKING:
     __getattr__, __dir__ = public_names(__name__)
 
 
-Member: TypeAlias = Callable[[], Actor[Any]] | Flow[Any, Any]
+Member: TypeAlias = Callable[[], Actor[Any]] | Flow[Any, Any]  # noqa: UP040
 """A proposer or aggregator: an agent class, or a flow, such as another mixture."""
 
 
 if TYPE_CHECKING:
 
-    class LayerFlow(Flow[Any, LayerOutput[R]], Generic[R]):
+    class LayerFlow[R](Flow[Any, LayerOutput[R]]):
         """The flow that `moa_layer` returns. This class exists only for type checkers.
 
         A layer's input type is `Any`, because it accepts both a plain value and the previous
@@ -50,14 +47,14 @@ if TYPE_CHECKING:
 
 
 @overload
-def moa_layer(
+def moa_layer[R](
     proposers: Iterable[Member],
     aggregator: Callable[[], Actor[Assignment[Any, LayerOutput[R]]]] | Flow[Any, LayerOutput[R]],
     min_success: int = 1,
     timeout: Duration | None = None,
 ) -> LayerFlow[R]: ...
 @overload
-def moa_layer(
+def moa_layer[R](
     proposers: Iterable[Member],
     aggregator: Callable[[], Actor[Assignment[Any, R]]] | Flow[Any, R],
     min_success: int = 1,
@@ -102,7 +99,7 @@ def moa_layer(
 
 
 @overload
-def moa_tree(layers: Iterable[Flow[T, LayerOutput[R]]]) -> Flow[T, R]: ...
+def moa_tree[T, R](layers: Iterable[Flow[T, LayerOutput[R]]]) -> Flow[T, R]: ...
 @overload
 def moa_tree(layers: Iterable[Flow[Any, Any]]) -> Flow[Any, Any]: ...
 def moa_tree(layers: Iterable[Flow[Any, Any]]) -> Flow[Any, Any]:
@@ -128,7 +125,7 @@ def moa_tree(layers: Iterable[Flow[Any, Any]]) -> Flow[Any, Any]:
     return tree.map(result)
 
 
-def _listed(what: str, given: Iterable[T]) -> list[T]:
+def _listed[T](what: str, given: Iterable[T]) -> list[T]:
     if isinstance(given, type) or not isinstance(given, Iterable):  # pyright: ignore[reportUnnecessaryIsInstance]
         raise TypeError(f"{what} must be a list, got {quoted(given)}; write [...] around it")
     return list(given)
@@ -159,7 +156,7 @@ class MoASystem:
         check_type("MoASystem", "agent_system", agent_system, allowed, "an AgentSystem", hint)
         self.agent_system: AgentSystem = AgentSystem() if agent_system is None else agent_system
 
-    async def run(self, tree: Flow[In, Out], input: In) -> Out:  # noqa: A002 - as in `Task.input`
+    async def run[In, Out](self, tree: Flow[In, Out], input: In) -> Out:  # noqa: A002 - as in `Task.input`
         """Run a mixture of agents, and return its result.
 
         Args:
@@ -171,7 +168,7 @@ class MoASystem:
         """
         return await self.agent_system.run_flow(tree, input)
 
-    def run_stream(
+    def run_stream[In, Out](
         self,
         tree: Flow[In, Out],
         input: In,  # noqa: A002 - as in `Task.input`

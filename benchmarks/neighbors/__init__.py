@@ -1,7 +1,5 @@
 """That no operation costs more because it has many neighbors: each one with 50 and with 5,000."""
 
-from __future__ import annotations
-
 from benchmarks.measuring import MICRO, Effort, Row, at_most
 from benchmarks.neighbors import actors, mailboxes, programs, topics
 from benchmarks.neighbors.scenes import LIMIT, Cost, measure

@@ -1,7 +1,5 @@
 """Write the costs with many neighbors as a table: `python -m benchmarks.neighbors`."""
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import gc

@@ -1,7 +1,5 @@
 """Actors: spawning, stopping, supervision, watching, timers, events and virtual actors."""
 
-from __future__ import annotations
-
 import asyncio
 import io
 from collections import deque

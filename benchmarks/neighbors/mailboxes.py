@@ -1,7 +1,5 @@
 """Messages that wait: mailboxes, senders, askers, stashes, pools, handlers and middlewares."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from contextlib import suppress

@@ -1,9 +1,7 @@
 """Programs: runs, branches, forks, finalizers, coordination and streams."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
-from typing import Any, TypeAlias
+from typing import Any
 
 from benchmarks.neighbors.scenes import HOUR, Count, Puppet, Scene, Step, Table
 from effactor import (
@@ -32,7 +30,7 @@ from effactor.streams import received, stream_of
 from effactor.topics import Subscription, free_publish, topic
 
 table = Table()
-AnyProgram: TypeAlias = Program[Any, Any]
+type AnyProgram = Program[Any, Any]
 YIELD: AnyProgram = gather([pure(0)])
 """Lets the programs that are ready take their turns."""
 

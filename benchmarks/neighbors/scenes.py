@@ -7,15 +7,13 @@ The garbage collector is off during a sample: its visits to a large heap are no 
 operation.
 """
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import logging
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine
 from dataclasses import dataclass
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from benchmarks.measuring import Effort
 from effactor import Actor, ActorRef, ActorSystem, Terminated, handler
@@ -125,8 +123,8 @@ class Scene:
         await self.system.shutdown("now", together=True)
 
 
-Step: TypeAlias = Callable[[], Awaitable[object]]
-Prepare: TypeAlias = Callable[[Scene], Awaitable[Step]]
+type Step = Callable[[], Awaitable[object]]
+type Prepare = Callable[[Scene], Awaitable[Step]]
 
 
 @dataclass(frozen=True)

@@ -1,7 +1,5 @@
 """Topics: subscriptions, publishing, and the consumer groups of a `MemoryBroker`."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The commands. Each time is the CPU time of a whole process."""
 
-from __future__ import annotations
-
 import asyncio
 from dataclasses import replace
 from functools import partial

@@ -5,13 +5,11 @@ function that it calls for each step: a plain one, a mock, or a step of DBOS. as
 asks, inboxes or child runs, so their twins run one step in a task.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncGenerator, Awaitable, Callable
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass
-from typing import Any, Final, TypeAlias, override
+from typing import Any, Final, override
 
 from effactor import (
     Actor,
@@ -33,7 +31,7 @@ from effactor import (
 )
 from effactor.programs import free_run_child, free_thread
 
-Step: TypeAlias = Callable[[int], Awaitable[int]]
+type Step = Callable[[int], Awaitable[int]]
 
 LONG: Final = 60.0
 """Seconds that never pass in a benchmark."""

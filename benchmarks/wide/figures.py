@@ -1,7 +1,5 @@
 """The rows of the topic `wide`."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final

@@ -1,7 +1,5 @@
 """The table of workflows in each interpreter. Each time is that of a whole run."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable
 from functools import partial

@@ -1,7 +1,5 @@
 """What coroutines and threads call. Each time is that of all calls of its row."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import sqlite3

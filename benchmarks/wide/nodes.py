@@ -1,7 +1,5 @@
 """What latency adds to one simulated order of a client and a node on TCP."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import closing
 from functools import partial

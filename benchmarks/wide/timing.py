@@ -1,18 +1,16 @@
 """Compare two functions, and choose how often to call them, so that a case needs no count."""
 
-from __future__ import annotations
-
 import math
 import time
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
 from functools import partial
-from typing import Final, TypeAlias
+from typing import Final
 
 from benchmarks.combinators import repeated
 from benchmarks.measuring import Case, Effort, Row, compare, overhead
 
-Use: TypeAlias = Callable[[], Awaitable[object]]
+type Use = Callable[[], Awaitable[object]]
 
 _SAMPLE_SECONDS: Final = 0.02
 _MAX_REPETITIONS: Final = 3

@@ -1,7 +1,5 @@
 """`AnnotatedText`: a string that also keeps the values from which it was formatted."""
 
-from __future__ import annotations
-
 
 class AnnotatedText(str):
     """Base class of strings that keep the values from which they were formatted as attributes.

@@ -3,15 +3,11 @@
 The interpreters count their distributions as the user's code, even if they are installed.
 """
 
-from __future__ import annotations
-
 import sys
-from typing import TYPE_CHECKING, Final
+from collections.abc import Callable
+from typing import Final
 
 from effactor._internal.module_names import is_effactor_module
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 application_files: Final[set[str]] = set()
 """The source files of those modules."""

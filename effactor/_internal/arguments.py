@@ -1,17 +1,15 @@
 """Check arguments: counts, durations and other numbers, and types."""
 
-from __future__ import annotations
-
 import math
 import sys
 from collections.abc import Callable, Iterable
 from datetime import timedelta
 from inspect import iscoroutinefunction
-from typing import Any, Final, TypeAlias, TypeVar
+from typing import Any, Final, TypeAlias
 
 from effactor._internal.quoting import hiding_text, quoted
 
-Duration: TypeAlias = float | timedelta
+Duration: TypeAlias = float | timedelta  # noqa: UP040
 """A length of time that a user passes: seconds, or a `timedelta`. Internal code uses seconds."""
 
 _LARGEST: Final = sys.float_info.max
@@ -20,10 +18,8 @@ _INSTALL_EXTRA: Final = "install effactor with its extra"
 _BAD_ARGUMENT: Final = "__effactor_bad_argument__"
 """An exception's attribute that `bad_argument` sets and `problem_of` reads. It is not stored."""
 
-_E = TypeVar("_E", bound=Exception)
 
-
-def bad_argument(cls: type[_E], where: str, problem: str) -> _E:
+def bad_argument[E: Exception](cls: type[E], where: str, problem: str) -> E:
     """Create the error `where: problem`, and keep the two parts for `problem_of`.
 
     Use this in each check that a flow's document can fail, because `from_dict` names the function

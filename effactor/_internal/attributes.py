@@ -5,18 +5,14 @@ not check those names: after a rename, the cached hash would just be treated as 
 state.
 """
 
-from __future__ import annotations
-
+from collections.abc import Container, Mapping
 from functools import cached_property, lru_cache
 from keyword import iskeyword
 from types import BuiltinFunctionType, FunctionType, MappingProxyType, MemberDescriptorType
-from typing import TYPE_CHECKING, Any, Final, override
+from typing import Any, Final, override
 
 from effactor._internal.declared import NO_DEFAULT
 from effactor._internal.quoting import class_of
-
-if TYPE_CHECKING:
-    from collections.abc import Container, Mapping
 
 # The attribute in which attrs caches the hash with `cache_hash=True`. We must not store that hash,
 # because it differs between processes. This constant can be removed if attrs makes

@@ -5,8 +5,6 @@ not good enough for that: it shows memory addresses, depends on the order of set
 escapes different characters in different Python versions.
 """
 
-from __future__ import annotations
-
 import types
 from collections import deque
 from collections.abc import Callable, Collection, Iterable, Mapping

@@ -7,8 +7,6 @@ can go when `contextlib` stops that assignment:
 https://github.com/python/cpython/blob/v3.14.0/Lib/contextlib.py
 """
 
-from __future__ import annotations
-
 from collections.abc import AsyncGenerator, Callable, Generator
 from contextlib import AbstractAsyncContextManager
 from functools import partial, wraps

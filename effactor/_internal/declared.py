@@ -6,8 +6,6 @@ so their classes and descriptions of fields have the type `Any` here.
 For msgspec and the `returns` library we need private names, which are checked on first use.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import sys
 from collections.abc import Callable

@@ -8,8 +8,6 @@ add a sixth: let the user name the interpreter instead.
 The results are typed `Any`, because their real types belong to the higher layers too.
 """
 
-from __future__ import annotations
-
 from functools import cache
 from importlib import import_module
 from typing import Any

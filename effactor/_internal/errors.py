@@ -5,17 +5,12 @@ pickles identify a class by its `__module__`, so we set that attribute to the er
 The drawback is that `inspect.getsource` cannot find these classes, although it finds their methods.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection
 from importlib import import_module
 from itertools import islice
-from typing import Final, TypeVar, override
+from typing import Final, override
 
 from effactor._internal.quoting import outlined, quoted
-
-T = TypeVar("T")
-C = TypeVar("C", bound=type[BaseException])
 
 _MAX_LISTED: Final = 10
 
@@ -28,7 +23,7 @@ _MAX_LISTED: Final = 10
 _DEFINING_MODULES: Final[dict[str, str]] = vars(import_module("effactor.errors"))["_LAZY_NAMES"]
 
 
-def exported_by(module: str) -> Callable[[C], C]:
+def exported_by[C: type[BaseException]](module: str) -> Callable[[C], C]:
     """Return a class decorator that sets an error's `__module__` to the public *module*."""
 
     def rename(cls: C) -> C:
@@ -68,7 +63,9 @@ class EffactorError(Exception):
         return f"{type(self).__name__}({', '.join(texts)})"
 
 
-def join_truncated(values: Collection[T], separator: str, write: Callable[[T], str] = str) -> str:
+def join_truncated[T](
+    values: Collection[T], separator: str, write: Callable[[T], str] = str
+) -> str:
     """Format and join the first ten *values*, and summarize the rest as "and N more"."""
     words = [write(value) for value in islice(values, _MAX_LISTED)]
     if len(values) > _MAX_LISTED:

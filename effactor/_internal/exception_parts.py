@@ -12,14 +12,12 @@ Invariants:
 Rejected: `__reduce__`. It calls the constructor with `args`, which few constructors accept.
 """
 
-from __future__ import annotations
-
 import copy
 import re
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from functools import lru_cache
 from itertools import islice
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, override
+from typing import Any, Final, NamedTuple, override
 
 from effactor._internal.attributes import (
     SkipInitSubclass,
@@ -32,9 +30,6 @@ from effactor._internal.attributes import (
 )
 from effactor._internal.declared import declared_fields
 from effactor._internal.quoting import class_of
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
 
 _TEXT_ATTRIBUTE: Final = "__stored_text__"
 _CREDENTIAL: Final = re.compile(

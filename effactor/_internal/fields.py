@@ -4,16 +4,12 @@ The library-specific code is in `effactor._internal.declared`. Refs, programs an
 fields themselves, in the class method `__effactor_compared__`.
 """
 
-from __future__ import annotations
-
+from collections.abc import Callable
 from functools import lru_cache
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from effactor._internal.declared import declared_fields, pydantic_extras
 from effactor._internal.quoting import class_of, names_in_repr, repr_fields
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 _ABSENT = object()
 

@@ -10,8 +10,6 @@ We check both before we choose an engine, so that all engines refuse the same te
 error. `docs/storage/input-limits.md` lists every input.
 """
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

@@ -4,8 +4,6 @@ They load late for two reasons: the packages of values must not import an interp
 `import effactor` must be quick.
 """
 
-from __future__ import annotations
-
 import sys
 import time
 from collections.abc import Callable, Iterable, Mapping

@@ -4,8 +4,6 @@ Python evaluates annotations when they are first read. That raises `NameError` f
 imported only under `TYPE_CHECKING`, or defined further down. Here such a name is a `ForwardRef`.
 """
 
-from __future__ import annotations
-
 import inspect
 from annotationlib import Format, get_annotations
 from functools import lru_cache, partial

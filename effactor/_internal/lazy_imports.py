@@ -7,8 +7,6 @@ Invariant: an import that fails raises nothing here. Its name keeps the placehol
 knows, and the user's code gets the error when it uses that name.
 """
 
-from __future__ import annotations
-
 import sys
 import types
 from collections.abc import Container, Iterator, Mapping

@@ -7,8 +7,6 @@ users, gets its module name from here. Only public errors have their `__module__
 `errors.py`.
 """
 
-from __future__ import annotations
-
 import re
 import sys
 from collections.abc import Callable, Mapping

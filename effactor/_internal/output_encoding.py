@@ -10,8 +10,6 @@ Rejected: reconfiguring `sys.stdout`, which would change the output of the user'
 Rejected: always writing ASCII, which would make names in other scripts unreadable everywhere.
 """
 
-from __future__ import annotations
-
 import sys
 from typing import Final, TextIO
 

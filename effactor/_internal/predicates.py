@@ -1,7 +1,5 @@
 """Read the answer of a user's predicate that effactor does not await."""
 
-from __future__ import annotations
-
 from inspect import isawaitable, iscoroutine
 
 

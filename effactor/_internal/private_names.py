@@ -18,8 +18,6 @@ Rejected: searching the library's live function objects for uses of a name. Test
 tools replace those functions, so we read the compiled module instead.
 """
 
-from __future__ import annotations
-
 import inspect
 import sys
 from collections.abc import Callable, Sequence

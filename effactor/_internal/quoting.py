@@ -23,8 +23,6 @@ Rejected: showing values in the errors of a simulation. A program would then see
 `str(error)` in its test than in production.
 """
 
-from __future__ import annotations
-
 import builtins
 import re
 from collections import Counter, OrderedDict, defaultdict, deque
@@ -52,7 +50,7 @@ from effactor._internal.context_managers import contextmanager
 from effactor._internal.declared import declared_fields, pydantic_extras
 from effactor._internal.module_names import with_public_modules
 
-Redact: TypeAlias = str | re.Pattern[str] | Callable[[str], str]
+Redact: TypeAlias = str | re.Pattern[str] | Callable[[str], str]  # noqa: UP040
 """A regex that matches secrets, or a function that removes the secrets from a text."""
 
 REDACTED: Final = "[redacted]"

@@ -4,8 +4,6 @@ Each traceback that effactor logs, prints, sends or puts into a span goes throug
 For the log, `get_logger` does that, so a call can pass any exception as `exc_info`.
 """
 
-from __future__ import annotations
-
 import logging
 from typing import Final, cast
 

@@ -11,24 +11,20 @@ A measurement costs more than many an encoding. So an encoder that can be stoppe
 write the value within a small budget, and measures only a value that needs more.
 """
 
-from __future__ import annotations
-
 import sys
 from collections import deque
+from collections.abc import Callable, Container, Iterable
 from functools import lru_cache
 from itertools import chain
 from operator import attrgetter
 from types import FunctionType, ModuleType, NoneType
-from typing import TYPE_CHECKING, Any, Final, Literal, TypeAlias, final
+from typing import Any, Final, Literal, final
 
 from effactor._internal.declared import content_of, declared_fields, pydantic_extras
 from effactor._internal.fields import names_of
 from effactor._internal.standard_types import FROZENDICT, UNWRAP
 
-if TYPE_CHECKING:
-    from collections.abc import Callable, Container, Iterable
-
-Attributes: TypeAlias = Literal["compared", "declared", "all"]
+type Attributes = Literal["compared", "declared", "all"]
 """What an encoder writes of an object.
 
 A digest has the fields that `==` compares, JSON has each declared field, and pickle also has the

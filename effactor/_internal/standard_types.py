@@ -4,21 +4,17 @@ Stores and topics share these helpers, but each has its own JSON format. A store
 class names.
 """
 
-from __future__ import annotations
-
 import builtins
 import ipaddress
 import re
+from collections.abc import Callable
 from pathlib import PurePosixPath, PureWindowsPath
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 from returns.io import IO, IOFailure, IOSuccess
 from returns.maybe import Some
 from returns.result import Failure, Success
 from returns.unsafe import unsafe_perform_io
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 FROZENDICT: Final[Any] = getattr(builtins, "frozendict", None)
 """The builtin `frozendict`, or None before Python 3.15."""

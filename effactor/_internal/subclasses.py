@@ -8,19 +8,15 @@ restored as that plain value. A topic sends only the builtin value.
 We call only the builtin type's methods, because a subclass may override any of them.
 """
 
-from __future__ import annotations
-
 from collections import OrderedDict
+from collections.abc import Callable
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple
 from uuid import UUID
 
 from effactor._internal.attributes import native_base
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 
 class BuiltinBase(NamedTuple):

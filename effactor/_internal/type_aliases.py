@@ -3,12 +3,10 @@
 Each place that takes a type calls `unaliased` before it looks at that type.
 """
 
-from __future__ import annotations
-
 import typing
-from typing import Annotated, Any, TypeAlias, TypeVar, TypeVarTuple, get_args
+from typing import Annotated, Any, TypeVar, TypeVarTuple, get_args
 
-Annotation: TypeAlias = Any
+type Annotation = Any
 """An evaluated annotation, such as `int` or `list[str] | None`. These have no common type."""
 
 

@@ -1,7 +1,5 @@
 """Convert a Unix timestamp to a `datetime`, with the same range on every system."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 from typing import Final
 

@@ -22,18 +22,17 @@ Rejected: a mark before each checkpoint. It would double the writes, and a run w
 failed because of a wrong argument could not continue after the fix.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Final, final
+from typing import Final, final
 
 from effactor._internal.quoting import quoted
-from effactor._steps.checkpoints import MARK_SEPARATOR, CheckpointId, agent_run_of
-from effactor._steps.scopes import current_scope
+from effactor._steps.checkpoints import (
+    MARK_SEPARATOR,
+    CheckpointId,
+    CheckpointRecords,
+    agent_run_of,
+)
+from effactor._steps.scopes import KeyScope, current_scope
 from effactor.programs._exits import Succeeded
-
-if TYPE_CHECKING:
-    from effactor._steps.checkpoints import CheckpointRecords
-    from effactor._steps.scopes import KeyScope
 
 # Before each tool call we store an empty checkpoint, called a mark, to record that the call has
 # begun. The mark's name is this prefix followed by the call's name.

@@ -1,7 +1,5 @@
 """The id of a checkpoint, and the interfaces through which an engine stores and checks them."""
 
-from __future__ import annotations
-
 from typing import (
     TYPE_CHECKING,
     Any,

@@ -1,15 +1,14 @@
 """What one execution of a step's code has reached, and whether its attempt has failed."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import (
     TYPE_CHECKING,
     final,
 )
 
+from effactor._steps.checkpoints import CheckpointId
+
 if TYPE_CHECKING:
-    from effactor._steps.checkpoints import CheckpointId
     from effactor._steps.expected_calls import ExpectedCalls
 
 

@@ -1,16 +1,10 @@
 """`ExpectedCalls`: the stored calls that one execution of a step's code has yet to reach."""
 
-from __future__ import annotations
-
 from collections import OrderedDict
-from typing import TYPE_CHECKING, Final, final
+from collections.abc import Collection, Container, Iterable
+from typing import Final, final
 
-from effactor._steps.checkpoints import agent_run_of
-
-if TYPE_CHECKING:
-    from collections.abc import Collection, Container, Iterable
-
-    from effactor._steps.checkpoints import CheckpointId
+from effactor._steps.checkpoints import CheckpointId, agent_run_of
 
 # The `CheckpointId.scope` of all agent runs. No real scope has this path.
 _AGENT_RUNS: Final = "/"

@@ -1,16 +1,10 @@
 """Idempotency keys, and message ids that carry the secret from which keys derive."""
 
-from __future__ import annotations
-
+from collections.abc import Callable
 from typing import (
-    TYPE_CHECKING,
-    TypeAlias,
     final,
     override,
 )
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 
 @final
@@ -27,7 +21,7 @@ class LazyKey:
         return text
 
 
-StepKey: TypeAlias = str | LazyKey
+type StepKey = str | LazyKey
 """An idempotency key, which may be generated lazily. Call `str` on it to get its text."""
 
 

@@ -1,7 +1,5 @@
 """How a step writes to its run's progress log."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import (
     TYPE_CHECKING,

@@ -1,7 +1,5 @@
 """The state of the `free_call` or `free_thread` whose function is running."""
 
-from __future__ import annotations
-
 from contextvars import ContextVar
 from typing import (
     TYPE_CHECKING,

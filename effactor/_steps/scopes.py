@@ -15,28 +15,21 @@ Rejected: identifying checkpoints only by a counter. Concurrent calls could then
 outcomes when the step is repeated.
 """
 
-from __future__ import annotations
-
 import re
+from collections.abc import AsyncGenerator, Generator
 from contextlib import suppress
-from contextvars import ContextVar
+from contextvars import ContextVar, Token
 from dataclasses import dataclass, field
 from typing import (
-    TYPE_CHECKING,
     Final,
     final,
 )
 
 from effactor._internal.context_managers import asynccontextmanager, contextmanager
+from effactor._steps.checkpoints import CheckpointId
 from effactor._steps.executions import ScopeExecution, StepAttempt
 from effactor._steps.progress import ProgressAttempt
 from effactor._steps.work import KeyedWork
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator, Generator
-    from contextvars import Token
-
-    from effactor._steps.checkpoints import CheckpointId
 
 _TRAILING_PATHS: Final = re.compile(r"(/[0-9a-f]{16})+$")
 

@@ -1,19 +1,13 @@
 """The ids of the tasks that a step sends to agents, which stay the same when it is retried."""
 
-from __future__ import annotations
-
 from typing import (
-    TYPE_CHECKING,
-    TypeAlias,
     final,
     override,
 )
 
+from effactor._steps.checkpoints import CheckpointId
 from effactor._steps.running_calls import current_call
 from effactor._steps.scopes import KeyScope
-
-if TYPE_CHECKING:
-    from effactor._steps.checkpoints import CheckpointId
 
 
 @final
@@ -46,7 +40,7 @@ class SubtaskId(str):  # noqa: SLOT000 - a subclass of `str` can have no slots w
         return str, (str(self),)
 
 
-SubtaskKeys: TypeAlias = dict[tuple[KeyScope, str], list[str]]
+type SubtaskKeys = dict[tuple[KeyScope, str], list[str]]
 """The idempotency keys of tasks that were sent to agents, in sending order. They are grouped by the
 sender's scope and by a digest of the task's receiver and input.
 """

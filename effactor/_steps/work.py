@@ -9,9 +9,8 @@ Invariants:
   would take precedence over the next attempt's outcome.
 """
 
-from __future__ import annotations
-
 from collections import deque
+from collections.abc import Callable
 from contextvars import ContextVar
 from dataclasses import dataclass
 from functools import cached_property
@@ -24,15 +23,13 @@ from typing import (
 )
 
 from effactor._internal.errors import EffactorError
+from effactor._steps.checkpoints import CheckpointId, CheckpointRecords
+from effactor._steps.progress import ProgressAttempt, StepProgress
 from effactor.programs._errors import Failed
 from effactor.programs._exits import Died
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor._steps.checkpoints import CheckpointId, CheckpointRecords
     from effactor._steps.keys import StepKey
-    from effactor._steps.progress import ProgressAttempt, StepProgress
 
 
 # How many caught checkpoint errors a step keeps in memory. A step may run for days, so we cannot

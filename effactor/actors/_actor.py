@@ -1,7 +1,5 @@
 """`Actor`, the base class of actors, and `ActorContext`, the type of `self.context`."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Coroutine, Iterable, Mapping
 from functools import wraps
 from typing import (
@@ -23,7 +21,7 @@ from typing import (
 from effactor._internal import defaults
 from effactor._internal.applications import add_application
 from effactor._internal.arguments import Duration, check_type
-from effactor._internal.typevars import A, E, In, M, Out, R
+from effactor._internal.typevars import M
 from effactor.actors._behavior import Behavior
 from effactor.actors._behavior_builder import behavior_of
 from effactor.actors._checks import is_name
@@ -46,7 +44,6 @@ if TYPE_CHECKING:
     from effactor.actors._task import Task, TaskResult
 
 M_contra = TypeVar("M_contra", contravariant=True, default=Any)
-_Start = TypeVar("_Start", bound=Callable[..., object])
 
 
 class ActorContext(Orchestration, Scheduling, Protocol):
@@ -86,7 +83,7 @@ class ActorContext(Orchestration, Scheduling, Protocol):
         """The `ActorSystem` of this actor."""
         ...
 
-    def spawn(
+    def spawn[M](
         self,
         actor: Callable[[], Actor[M]],
         name: str | None = None,
@@ -104,7 +101,7 @@ class ActorContext(Orchestration, Scheduling, Protocol):
         """
         ...
 
-    def tell(
+    def tell[M](
         self, target: Target[M] | str, /, message: M, *, options: SendOptions | None = None
     ) -> Coroutine[Any, Any, None]:
         """Send a message to an actor, or to a new temporary child.
@@ -127,7 +124,7 @@ class ActorContext(Orchestration, Scheduling, Protocol):
         """Stop this actor after it has handled the earlier messages; see `ref.stop`."""
         ...
 
-    def run_free(self, program: Program[A, E]) -> Coroutine[Any, Any, A]:
+    def run_free[A, E](self, program: Program[A, E]) -> Coroutine[Any, Any, A]:
         """Run a program as this actor and return its result. A failure is raised."""
         ...
 
@@ -215,7 +212,7 @@ class HasContext(Protocol):
     def context(self) -> ActorContext: ...
 
 
-def _refusing_call_on_class(start: _Start) -> _Start:
+def _refusing_call_on_class[Start: Callable[..., object]](start: Start) -> Start:
     """Give advice for `YourActor.start(...)`, with which Pykka creates an actor.
 
     The method cannot check that itself, because Python may already fail to bind the arguments.
@@ -231,7 +228,7 @@ def _refusing_call_on_class(start: _Start) -> _Start:
             )
         return start(*args, **kwargs)
 
-    return cast("_Start", checked)
+    return cast("Start", checked)
 
 
 class Actor(Generic[M_contra]):
@@ -385,19 +382,19 @@ class Actor(Generic[M_contra]):
         return starting
 
     @overload
-    def ask(
+    def ask[M, R](
         self, target: Target[M], /, message: Query[M, R, Any], **how: Unpack[Asking]
     ) -> Coroutine[Any, Any, R]: ...
     @overload
-    def ask(
+    def ask[In, Out](
         self, target: AnAgent[In, Out], /, message: Task[In], **how: Unpack[Asking]
     ) -> Coroutine[Any, Any, TaskResult[Out]]: ...
     @overload
-    def ask(
+    def ask[M](
         self, target: Target[M], /, message: M, **how: Unpack[Asking]
     ) -> Coroutine[Any, Any, Any]: ...
     @overload
-    def ask(
+    def ask[R](
         self, target: str, /, message: Message[R, Any], **how: Unpack[Asking]
     ) -> Coroutine[Any, Any, R]: ...
     @overload
@@ -434,7 +431,7 @@ class Actor(Generic[M_contra]):
         # the message. It raises an error for any other kind of target.
         return context.ask(target, message, timeout=timeout, options=options)
 
-    def tell(
+    def tell[M](
         self, target: Target[M] | str, /, message: M, *, options: SendOptions | None = None
     ) -> Coroutine[Any, Any, None]:
         """Send a message to another actor, or to a new temporary child.
@@ -454,7 +451,7 @@ class Actor(Generic[M_contra]):
         """
         return self.context.tell(target, message, options=options)
 
-    def spawn(
+    def spawn[M](
         self,
         actor: Callable[[], Actor[M]],
         name: str | None = None,
@@ -594,7 +591,7 @@ class Actor(Generic[M_contra]):
         )
 
 
-Target: TypeAlias = Callable[[], Actor[M]] | ActorRef[M]
+Target: TypeAlias = Callable[[], Actor[M]] | ActorRef[M]  # noqa: UP040
 """The receiver of a message: an existing actor's ref, or a class or factory for a new actor."""
 
 

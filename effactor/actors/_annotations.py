@@ -4,8 +4,6 @@ An annotation may be text (`from __future__ import annotations`), and may name
 classes that are local to the function that defines the actor.
 """
 
-from __future__ import annotations
-
 import inspect
 import sys
 import types

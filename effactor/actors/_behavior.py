@@ -8,26 +8,21 @@ The behaviour also says whether the actor's messages need envelopes. It looks fo
 `context.message`, the class must say `envelopes = True`.
 """
 
-from __future__ import annotations
-
 import copy
 import inspect
 import types
 from collections.abc import Awaitable, Callable, Iterator, Mapping
 from dataclasses import dataclass
 from functools import cached_property
-from typing import TYPE_CHECKING, Any, Final, Never
+from typing import Any, Final, Never
 
 from effactor._internal.quoting import outlined, quoted
 from effactor._internal.reader.bytecode import codes_in
 from effactor.actors._generators import as_list, as_stream, refusing_generators, streams
 from effactor.actors._handler import topics_of
 from effactor.actors._spawn_options import DEFAULT
+from effactor.actors._subscribed import TopicLike
 from effactor.programs._program import Program
-
-if TYPE_CHECKING:
-    from effactor.actors._subscribed import TopicLike
-
 
 Method = Callable[..., Any]
 """A handler, or its `when=` guard. Both are called with the actor and the message."""

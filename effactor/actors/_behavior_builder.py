@@ -4,12 +4,11 @@ Both are done when the class is created, so that a handler that can never work i
 error at import and not at the first message.
 """
 
-from __future__ import annotations
-
 import inspect
 import types
 import typing
-from typing import TYPE_CHECKING, Any
+from collections.abc import Callable, Iterable
+from typing import Any
 
 from effactor._internal.lazy_annotations import signature
 from effactor._internal.module_names import is_effactor_module
@@ -27,7 +26,12 @@ from effactor.actors._annotations import (
 )
 from effactor.actors._behavior import Behavior, Rule, Rules
 from effactor.actors._generators import returns_generator
-from effactor.actors._handler import handler_mark_of, refuse_generator, resolve_handler_mark
+from effactor.actors._handler import (
+    HandlerMark,
+    handler_mark_of,
+    refuse_generator,
+    resolve_handler_mark,
+)
 from effactor.actors._message import Terminated
 from effactor.actors._method_calls import handler_for
 from effactor.actors._methods import (
@@ -42,12 +46,6 @@ from effactor.actors._methods import (
     name_of_message,
 )
 from effactor.programs._structure import defined_at, function_behind
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
-
-    from effactor.actors._handler import HandlerMark
-
 
 _BEHAVIOR = "__effactor_behavior__"
 

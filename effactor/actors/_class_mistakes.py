@@ -8,8 +8,6 @@ The class only tells which lists these may be. A spawn looks whether its actor s
 after the constructor and `on_started`.
 """
 
-from __future__ import annotations
-
 import inspect
 import sys
 import typing

@@ -3,8 +3,6 @@
 `Middleware`, which sees the envelope on the way to the handler, is here too.
 """
 
-from __future__ import annotations
-
 from collections import OrderedDict
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """The errors of asks, of names and refs of actors, and of channels."""
 
-from __future__ import annotations
-
 from typing import Any, override
 
 from effactor._internal.errors import EffactorError, join_truncated

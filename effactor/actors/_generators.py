@@ -5,19 +5,17 @@ return a list. Only a call shows which, so the adapters here look at each result
 decorator only serves to refuse a class earlier.
 """
 
-from __future__ import annotations
-
 import inspect
 from collections.abc import AsyncGenerator, Callable
 from contextlib import aclosing
 from functools import wraps
 from types import GeneratorType
-from typing import Any, TypeAlias, TypeGuard
+from typing import Any, TypeGuard
 
 from effactor._internal.reader.decorators import returns_result_unchanged
 from effactor.programs._structure import function_name
 
-_Handler: TypeAlias = Callable[[Any, Any], Any]
+type _Handler = Callable[[Any, Any], Any]
 
 
 def streams(function: Any) -> bool:

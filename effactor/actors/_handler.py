@@ -1,19 +1,16 @@
 """`@handler`, which marks a method as the handler of a message type."""
 
-from __future__ import annotations
-
 import inspect
 import types
 import typing
 from collections.abc import AsyncIterator, Callable, Coroutine
 from dataclasses import dataclass, replace
-from typing import Any, Final, Never, Protocol, TypeVar, overload
+from typing import Any, Final, Never, Protocol, overload
 
 from effactor._internal.arguments import check_type
 from effactor._internal.lazy_annotations import signature
 from effactor._internal.quoting import quoted
 from effactor._internal.type_aliases import unaliased
-from effactor._internal.typevars import E, M, R, T
 from effactor.actors._annotations import (
     MessageType,
     MessageTypes,
@@ -24,9 +21,6 @@ from effactor.actors._generators import returns_generator
 from effactor.actors._message import HandledMessage, check_priority
 from effactor.actors._subscribed import TopicLike
 from effactor.programs._program import Program
-
-Fn = TypeVar("Fn", bound=Callable[..., Any])
-S = TypeVar("S")
 
 _MARK = "__effactor_handles__"
 """The name of the attribute in which `@handler` stores a method's `HandlerMark`. We read it when we
@@ -60,35 +54,35 @@ class HandlerMark:
         return dict(self.messages)[message_type]
 
 
-class HandlerOf(Protocol[M, R, E]):
+class HandlerOf[M, R, E](Protocol):
     """The type of the decorator `handler(M)`, if the message `M` declares a reply type `R`."""
 
     @overload
-    def __call__(
+    def __call__[S](
         self, function: Callable[[S, M], Coroutine[Any, Any, R]], /
     ) -> Callable[[S, M], Coroutine[Any, Any, R]]: ...
     @overload
-    def __call__(
+    def __call__[S](
         self, function: Callable[[S, M], Program[R, E, Never]], /
     ) -> Callable[[S, M], Program[R, E, Never]]: ...
     @overload
-    def __call__(
+    def __call__[T, S](
         self: HandlerOf[M, list[T], E], function: Callable[[S, M], AsyncIterator[T]], /
     ) -> Callable[[S, M], AsyncIterator[T]]: ...
     @overload
-    def __call__(self, function: Callable[[S, M], R], /) -> Callable[[S, M], R]: ...
+    def __call__[S](self, function: Callable[[S, M], R], /) -> Callable[[S, M], R]: ...
 
 
-class PlainHandlerOf(Protocol[M]):
+class PlainHandlerOf[M](Protocol):
     """The type of the decorator `handler(M)`, if the message `M` declares no reply type."""
 
-    def __call__(self, function: Callable[[S, M], R], /) -> Callable[[S, M], R]: ...
+    def __call__[S, R](self, function: Callable[[S, M], R], /) -> Callable[[S, M], R]: ...
 
 
 # The first two overloads overlap on purpose. Type checkers use the first match, so the overload for
 # messages with a declared reply type comes first.
 @overload
-def handler(  # type: ignore[overload-overlap]
+def handler[M, R, E](  # type: ignore[overload-overlap]
     message_type: type[HandledMessage[M, R, E]],
     /,
     *,
@@ -96,7 +90,7 @@ def handler(  # type: ignore[overload-overlap]
     priority: int | None = None,
 ) -> HandlerOf[M, R, E]: ...
 @overload
-def handler(
+def handler[M](
     message_type: type[M],
     /,
     *,
@@ -104,16 +98,16 @@ def handler(
     priority: int | None = None,
 ) -> PlainHandlerOf[M]: ...
 @overload
-def handler(
+def handler[M](
     *,
     topic: TopicLike[M],
     when: Callable[[Any, M], bool] | None = None,
     priority: int | None = None,
 ) -> PlainHandlerOf[M]: ...
 @overload
-def handler(function: Fn, /) -> Fn: ...
+def handler[Fn: Callable[..., Any]](function: Fn, /) -> Fn: ...
 @overload
-def handler(
+def handler[Fn: Callable[..., Any]](
     *, when: Callable[[Any, Any], bool] | None = None, priority: int | None = None
 ) -> Callable[[Fn], Fn]: ...
 def handler(
@@ -166,7 +160,7 @@ def handler(
     if target is _ABSENT or isinstance(target, type):
         named = None if target is _ABSENT else target
 
-        def mark(function: Fn) -> Fn:
+        def mark[Fn: Callable[..., Any]](function: Fn) -> Fn:
             _mark(function, HandlerMark(named=named, when=when, priority=priority, topic=topic))
             return function
 

@@ -5,8 +5,6 @@ An inbox holds one actor's waiting messages, and decides which message is next. 
 runtime itself keeps its messages in order of arrival.
 """
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from bisect import bisect_left, insort
 from collections import deque

@@ -5,8 +5,6 @@ its own `Inbox` from it, which keeps the messages in order: see `_mailbox_order_
 write another kind of mailbox, implement these two classes.
 """
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from dataclasses import KW_ONLY, dataclass
 from typing import Literal, Never, final, get_args, override

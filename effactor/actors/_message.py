@@ -7,8 +7,6 @@ message, too; the type of its reply is `Any`.
 `Terminated` follows the death watch of Akka and Pekko, and the monitors of Erlang.
 """
 
-from __future__ import annotations
-
 import sys
 import types
 import typing
@@ -30,9 +28,6 @@ else:
 
 R = TypeVar("R")
 E = TypeVar("E", default=Never)
-M_co = TypeVar("M_co", covariant=True)
-R_co = TypeVar("R_co", covariant=True)
-E_co = TypeVar("E_co", covariant=True)
 
 PLAIN_REPLY_TYPES: Final[Any] = {type(None), bool, int, float, str, bytes, tuple, list, dict, set}
 """Reply types that are known to be final values, rather than awaitables or programs.
@@ -76,16 +71,16 @@ class TaskMessage:
 # that a handler with a different reply type is a type error.
 
 
-class Query(Protocol[M_co, R_co, E_co]):
+class Query[M, R, E](Protocol):
     """Lets type checkers infer the reply and failure types of a message that is sent."""
 
-    def __message__(self) -> tuple[M_co, R_co, E_co]: ...
+    def __message__(self) -> tuple[M, R, E]: ...
 
 
-class HandledMessage(Protocol[M_co, R, E_co]):
+class HandledMessage[M, R, E](Protocol):
     """Lets type checkers require that a handler returns exactly its message's reply type."""
 
-    def __message__(self) -> tuple[M_co, R, E_co]: ...
+    def __message__(self) -> tuple[M, R, E]: ...
 
     def __reply__(self, reply: R) -> None: ...
 
@@ -217,5 +212,5 @@ class Terminated(Message[None]):
             base decisions on it.
     """
 
-    ref: actors.ActorRef[Any]
+    ref: "actors.ActorRef[Any]"  # noqa: UP037 - it must load late
     reason: str = ""

@@ -21,13 +21,11 @@ Rejected:
 * A spelling only where the method needs it. The sender does not know the receiver's subclass.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import inspect
 from collections.abc import Callable, Iterable
 from functools import lru_cache, wraps
-from typing import Any, Final, NamedTuple, TypeAlias
+from typing import Any, Final, NamedTuple
 
 from effactor._internal.lazy_annotations import signature
 from effactor.programs._structure import is_program_function
@@ -37,7 +35,7 @@ SPELLING: Final = "_effactor_spelling"
 no dunder, because stores refuse to restore those.
 """
 
-Filler: TypeAlias = Callable[[dict[str, object], tuple[object, ...], dict[str, object]], None]
+type Filler = Callable[[dict[str, object], tuple[object, ...], dict[str, object]], None]
 """Takes the `__dict__` of a new message, and fills it from the `args` and `kwargs` of a call."""
 
 # The name is inside of effactor, so that reports do not take a generated frame for the user's.

@@ -11,8 +11,6 @@ Without its decorator, `Device.report(20)` is a plain call in which 20 takes the
 Senders can be anywhere, so outside of the actor's class we only add advice to the resulting error.
 """
 
-from __future__ import annotations
-
 import ast
 import inspect
 import re

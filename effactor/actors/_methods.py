@@ -17,8 +17,6 @@ Rejected:
 * Slots. A pickle from before a new parameter could not find that parameter's default.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import inspect
 import types
@@ -45,7 +43,7 @@ from effactor._internal.lazy_annotations import signature
 from effactor._internal.quoting import quoted
 from effactor._internal.reader.decorators import supplied_arguments
 from effactor._internal.type_aliases import unaliased
-from effactor._internal.typevars import E1, E2, E3, E, R
+from effactor._internal.typevars import E, R
 from effactor.actors._annotations import annotated_reply, evaluate
 from effactor.actors._generators import returns_generator
 from effactor.actors._handler import handler_mark_of
@@ -57,7 +55,6 @@ from effactor.programs._program import Program
 from effactor.programs._type_hints import union
 
 P = ParamSpec("P")
-S = TypeVar("S")
 S_contra = TypeVar("S_contra", contravariant=True)
 Returned_co = TypeVar("Returned_co", covariant=True)
 
@@ -66,7 +63,7 @@ _ABSENT: Final[Any] = object()
 _NOT_DEFINED_YET: Final = (NameError, AttributeError)
 
 
-class MessageTo(Generic[S_contra]):
+class MessageTo(Generic[S_contra]):  # noqa: UP046
     """The type of all messages that the methods of an actor class build with `@actormethod`.
 
     With `class Counter(Actor[MessageTo["Counter"]])`, type checkers refuse the messages of other
@@ -132,7 +129,7 @@ def name_of_message(cls: type[object]) -> str:
 
 
 @final
-class ActorMethod(Generic[P, Returned_co, R, E]):
+class ActorMethod(Generic[P, Returned_co, R, E]):  # noqa: UP046
     """A decorated method: the message class on its class, and the method on an instance.
 
     The method returns `Returned_co`, such as a coroutine, and its message has the reply `R`.
@@ -171,7 +168,7 @@ class ActorMethod(Generic[P, Returned_co, R, E]):
         self.message_class.__isabstractmethod__ = is_abstract
 
     @overload
-    def __get__(self, actor: None, owner: type[S], /) -> Callable[P, MethodMessage[S, R, E]]: ...
+    def __get__[S](self, actor: None, owner: type[S], /) -> Callable[P, MethodMessage[S, R, E]]: ...
     @overload
     def __get__(self, actor: object, owner: Any = None, /) -> Callable[P, Returned_co]: ...
     def __get__(self, actor: object, _owner: Any = None, /) -> Any:
@@ -212,49 +209,53 @@ def misplaced_decorator_error(message_class: type[object]) -> TypeError:
     )
 
 
-class ActorMethodDecorator(Protocol[E]):
+class ActorMethodDecorator[E](Protocol):
     """The type of `actormethod(raises=...)`, for methods that declare the failures `E`."""
 
     @overload
-    def __call__(
+    def __call__[**P, R](
         self, method: Callable[Concatenate[Any, P], Coroutine[Any, Any, R]], /
     ) -> ActorMethod[P, Coroutine[Any, Any, R], R, E]: ...
     @overload
-    def __call__(
+    def __call__[**P, R, E1](
         self, method: Callable[Concatenate[Any, P], Program[R, E1]], /
     ) -> ActorMethod[P, Program[R, E1], R, E]: ...
     @overload
-    def __call__(
+    def __call__[**P, R](
         self, method: Callable[Concatenate[Any, P], AsyncIterator[R]], /
     ) -> ActorMethod[P, AsyncIterator[R], list[R], E]: ...
     @overload
-    def __call__(self, method: Callable[Concatenate[Any, P], R], /) -> ActorMethod[P, R, R, E]: ...
+    def __call__[**P, R](
+        self, method: Callable[Concatenate[Any, P], R], /
+    ) -> ActorMethod[P, R, R, E]: ...
 
 
 @overload
-def actormethod(
+def actormethod[**P, R](
     method: Callable[Concatenate[Any, P], Coroutine[Any, Any, R]], /
 ) -> ActorMethod[P, Coroutine[Any, Any, R], R, Never]: ...
 @overload
-def actormethod(
+def actormethod[**P, R, E1](
     method: Callable[Concatenate[Any, P], Program[R, E1]], /
 ) -> ActorMethod[P, Program[R, E1], R, Never]: ...
 @overload
-def actormethod(
+def actormethod[**P, R](
     method: Callable[Concatenate[Any, P], AsyncIterator[R]], /
 ) -> ActorMethod[P, AsyncIterator[R], list[R], Never]: ...
 @overload
-def actormethod(method: Callable[Concatenate[Any, P], R], /) -> ActorMethod[P, R, R, Never]: ...
+def actormethod[**P, R](
+    method: Callable[Concatenate[Any, P], R], /
+) -> ActorMethod[P, R, R, Never]: ...
 @overload
-def actormethod(*, raises: type[E]) -> ActorMethodDecorator[E]: ...
+def actormethod[E](*, raises: type[E]) -> ActorMethodDecorator[E]: ...
 @overload
-def actormethod(*, raises: tuple[type[E1], type[E2]]) -> ActorMethodDecorator[E1 | E2]: ...
+def actormethod[E1, E2](*, raises: tuple[type[E1], type[E2]]) -> ActorMethodDecorator[E1 | E2]: ...
 @overload
-def actormethod(
+def actormethod[E1, E2, E3](
     *, raises: tuple[type[E1], type[E2], type[E3]]
 ) -> ActorMethodDecorator[E1 | E2 | E3]: ...
 @overload
-def actormethod(*, raises: tuple[type[E], ...] = ()) -> ActorMethodDecorator[E]: ...
+def actormethod[E](*, raises: tuple[type[E], ...] = ()) -> ActorMethodDecorator[E]: ...
 def actormethod(method: Any = _ABSENT, /, *, raises: Any = ()) -> Any:
     """Make an actor's method a message: `await counter.ask(Counter.add(5))`.
 

@@ -1,7 +1,5 @@
 """`ModelFailed`, raised when a language model gives no complete reply."""
 
-from __future__ import annotations
-
 from typing import override
 
 from effactor._internal.errors import EffactorError

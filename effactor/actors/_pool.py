@@ -1,7 +1,5 @@
 """`pool`: several workers with one shared mailbox."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any, Generic, final, override
@@ -47,7 +45,7 @@ class PoolFront(Actor[Any]):
 
 @final
 @dataclass(frozen=True, slots=True)
-class Pool(Generic[M]):
+class Pool(Generic[M]):  # noqa: UP046
     """The description of a pool: `pool` creates it, `spawn` starts it.
 
     Attributes:
@@ -71,7 +69,7 @@ class Pool(Generic[M]):
         return f"Pool(worker={quoted(self.worker)}, size={self.size}, strategy={self.strategy!r})"
 
 
-def pool(
+def pool[M](
     worker: Callable[[], Actor[M]], size: int, *, strategy: SupervisorStrategy | None = None
 ) -> Pool[M]:
     """Create several workers with one mailbox: `await system.spawn(pool(Worker, 3), "pool")`.

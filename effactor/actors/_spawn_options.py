@@ -1,7 +1,5 @@
 """The keywords of `spawn`: an actor's mailbox, middleware, dispatcher and concurrency."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable
 from dataclasses import dataclass

@@ -3,8 +3,6 @@
 The names `stash` and `become` come from Akka.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any, final, override
 

@@ -1,14 +1,10 @@
 """Protocols that let actors refer to topics without importing `effactor.topics`."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
-from typing import Any, Protocol, TypeVar
-
-M_contra = TypeVar("M_contra", contravariant=True)
+from typing import Any, Protocol
 
 
-class TopicLike(Protocol[M_contra]):
+class TopicLike[M](Protocol):
     """The part of `effactor.topics.Topic` that actors need."""
 
     @property
@@ -22,7 +18,7 @@ class TopicLike(Protocol[M_contra]):
         ...
 
     @property
-    def key(self) -> Callable[[M_contra], object] | None:
+    def key(self) -> Callable[[M], object] | None:
         """The function that returns the key of a message, or None."""
         ...
 

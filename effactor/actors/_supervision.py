@@ -5,8 +5,6 @@ maps the error to a `Directive`. It also limits the restarts, and selects the si
 together with the failed child.
 """
 
-from __future__ import annotations
-
 import inspect
 import math
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Reversible

@@ -1,7 +1,5 @@
 """`Task` and `TaskResult`: the request to an agent and its reply."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from enum import Enum
@@ -14,12 +12,11 @@ In_co = TypeVar("In_co", covariant=True)
 Out = TypeVar("Out")
 Out_co = TypeVar("Out_co", covariant=True)
 Out_contra = TypeVar("Out_contra", contravariant=True)
-Out2 = TypeVar("Out2")
 
 
 @final
 @dataclass(frozen=True)
-class Task(TaskMessage, Generic[In_co]):
+class Task(TaskMessage, Generic[In_co]):  # noqa: UP046
     """A task for an agent: `await ref.ask(Task("a long text"))`.
 
     Attributes:
@@ -82,7 +79,7 @@ class TaskStatus(Enum):
 
 @final
 @dataclass(frozen=True)
-class TaskResult(Generic[Out_co]):
+class TaskResult(Generic[Out_co]):  # noqa: UP046
     """The result of a task: an output or an error.
 
     An ask raises the agent's exception, so its reply always has an output. Results with errors come
@@ -116,7 +113,7 @@ class TaskResult(Generic[Out_co]):
         fields["status"] = status
 
     @staticmethod
-    def pure(output: Out, task_id: str = "") -> TaskResult[Out]:
+    def pure[Out](output: Out, task_id: str = "") -> TaskResult[Out]:
         """Create a successful result without a task.
 
         Args:
@@ -167,7 +164,7 @@ class TaskResult(Generic[Out_co]):
             raise self.error
         raise RuntimeError(f"task {self.task_id!r} has no output: it is {self.status.value}")
 
-    def map(self, function: Callable[[Out_co], Out2]) -> TaskResult[Out2]:
+    def map[Out2](self, function: Callable[[Out_co], Out2]) -> TaskResult[Out2]:
         """Apply a function to the output, if there is one.
 
         Args:
@@ -180,7 +177,7 @@ class TaskResult(Generic[Out_co]):
             return cast("TaskResult[Out2]", self)
         return TaskResult(self.task_id, function(self.output))
 
-    def flatMap(self, function: Callable[[Out_co], TaskResult[Out2]]) -> TaskResult[Out2]:
+    def flatMap[Out2](self, function: Callable[[Out_co], TaskResult[Out2]]) -> TaskResult[Out2]:
         """Apply a function that returns another result, if there is an output.
 
         Args:
@@ -191,7 +188,7 @@ class TaskResult(Generic[Out_co]):
         """
         return cast("TaskResult[Out2]", self) if self.is_failure else function(self.output)
 
-    def apply(self, function: TaskResult[Callable[[Out_co], Out2]]) -> TaskResult[Out2]:
+    def apply[Out2](self, function: TaskResult[Callable[[Out_co], Out2]]) -> TaskResult[Out2]:
         """Apply a function that is the output of another result.
 
         Args:

@@ -1,7 +1,5 @@
 """The items of a streamed task: its events, and then its result."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from datetime import datetime
 from typing import Any, Generic, Literal, NamedTuple, TypeAlias, TypeVar, final
@@ -11,7 +9,7 @@ from effactor.actors._task import TaskResult
 Out_co = TypeVar("Out_co", covariant=True, default=Any)
 
 
-TaskEventType: TypeAlias = Literal[
+TaskEventType: TypeAlias = Literal[  # noqa: UP040
     "task_started", "task_progress", "task_chunk", "task_completed", "task_failed", "task_cancelled"
 ]
 

@@ -1,14 +1,12 @@
 """`schedule_once`, `cancel_timer` and `Timer`: send a message after a delay."""
 
-from __future__ import annotations
-
 from typing import Any, Never, final, override
 
 import effactor.programs._structure as structure
 from effactor._internal.arguments import Duration, check_type, checked_delay
 from effactor._internal.input_limits import check_key
 from effactor._internal.quoting import outlined, quoted, quoted_name
-from effactor._internal.typevars import A_co, M
+from effactor._internal.typevars import A_co
 from effactor.actors._checks import require_ref
 from effactor.actors._ref import ActorRef
 from effactor.programs._operation import Operation
@@ -104,7 +102,7 @@ class CancelNamedTimer(Operation[A_co]):
         return f"cancel the timer {quoted_name(self.name)}"
 
 
-def schedule_once(
+def schedule_once[M](
     delay: Duration, message: M, to: ActorRef[M], *, name: str | None = None
 ) -> Program[Timer]:
     """Send a message to an actor after a delay. The program continues immediately.

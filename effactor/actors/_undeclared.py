@@ -7,8 +7,6 @@ A durable run treats them like defects: it gets stuck instead of failing. There 
 * a flow's `BranchesFailed`, if it was caused by one of those exceptions.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from effactor.actors._errors import HandlerFailed

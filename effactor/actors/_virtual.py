@@ -1,7 +1,5 @@
 """The ids of virtual actors, and the stores that record which virtual actors are active."""
 
-from __future__ import annotations
-
 import re
 from abc import ABC, abstractmethod
 from dataclasses import dataclass
@@ -11,7 +9,6 @@ from effactor._internal.arguments import check_type
 from effactor._internal.input_limits import check_key
 from effactor._internal.module_names import module_of
 from effactor._internal.quoting import class_of, quoted
-from effactor._internal.typevars import M
 from effactor.actors._actor import Actor
 from effactor.actors._ref import VIRTUAL_ROOT, ActorRef, UnboundVirtual
 
@@ -142,7 +139,7 @@ class Address(UnboundVirtual):
     cls: type[Actor[Any]]
 
 
-def virtual(cls: type[Actor[M]], id: str) -> ActorRef[M]:  # noqa: A002 - the standard term
+def virtual[M](cls: type[Actor[M]], id: str) -> ActorRef[M]:  # noqa: A002 - the standard term
     """Return a ref to the virtual actor of a class and an id. Its first message starts the actor.
 
     The ref is plain data, and belongs to no system. Its `ask` and `tell` use the system of the

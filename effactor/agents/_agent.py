@@ -1,7 +1,5 @@
 """`AgentActor`, the base class of agents, and the `AgentCard` that describes one."""
 
-from __future__ import annotations
-
 import typing
 from asyncio import CancelledError
 from collections.abc import AsyncIterator, Awaitable, Callable
@@ -79,7 +77,7 @@ In = TypeVar("In")
 _COROUTINE: Final[Any] = CoroutineType
 
 
-class AgentActor(Actor[Assignment[In, Out]], Generic[In, Out]):
+class AgentActor(Actor[Assignment[In, Out]], Generic[In, Out]):  # noqa: UP046
     """Base class of agents, actors that run tasks: `class Summary(AgentActor[str, str])`.
 
     Define `execute`. `await ref.ask(Task(text))` returns a `TaskResult`, or raises the exception of

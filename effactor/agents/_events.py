@@ -8,13 +8,11 @@ are no spans and no events.
 In a durable run, chunks and progress also go to the run's progress log, which needs no subscriber.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Coroutine
 from contextvars import ContextVar
 from functools import partial
 from itertools import count
-from typing import Any, Final, TypeAlias, final
+from typing import Any, Final, final
 
 from effactor._internal.shown_errors import get_logger
 from effactor._steps.scopes import current_scope
@@ -29,7 +27,7 @@ _new_tuple: Final = tuple[Any, ...].__new__
 """
 
 
-TaskEnvelope: TypeAlias = MessageInHandler["TaskSpan"]
+type TaskEnvelope = MessageInHandler[TaskSpan]
 """The envelope (metadata) of a `Task` message. If somebody subscribes to the events of the parent
 task, the envelope's `trail` attribute holds the parent's `TaskSpan`.
 """

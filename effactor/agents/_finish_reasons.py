@@ -10,8 +10,6 @@ https://github.com/pydantic/pydantic-ai/tree/v2.85.0/pydantic_ai_slim/pydantic_a
 https://pypi.org/project/langchain-protocol/0.0.22/ (`langchain_protocol/protocol.py`)
 """
 
-from __future__ import annotations
-
 from typing import Final, NamedTuple
 
 from effactor._internal.quoting import quoted

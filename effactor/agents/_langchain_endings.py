@@ -5,8 +5,6 @@ ended. A callback sees the response of every model in the chain. It only records
 because LangChain logs each exception of a callback.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any, Final, final, override

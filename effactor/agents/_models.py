@@ -1,7 +1,5 @@
 """Language models: their protocol, an agent that uses one, and the adapter for LangChain."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncGenerator, AsyncIterator, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Final, Literal, Protocol, final, override
@@ -151,7 +149,7 @@ class LangChainModel:
             API key.
     """
 
-    runnable: runnables.Runnable[Any, Any] = field(repr=False)
+    runnable: "runnables.Runnable[Any, Any]" = field(repr=False)  # noqa: UP037 - it must load late
     name: str = field(init=False)
 
     def __post_init__(self) -> None:

@@ -1,11 +1,9 @@
 """`PydanticAgent`: runs a pydantic-ai agent as an effactor agent."""
 
-from __future__ import annotations
-
 from asyncio import CancelledError
 from collections.abc import AsyncIterable, AsyncIterator, Generator, Sequence
 from functools import partial
-from typing import TYPE_CHECKING, Any, TypeAlias, TypeVar, override
+from typing import TYPE_CHECKING, Any, override
 
 from effactor._internal.arguments import check_data, check_type, import_optional
 from effactor._internal.context_managers import contextmanager
@@ -26,13 +24,11 @@ else:
     pydantic_ai = lazy_module("pydantic_ai")
     pydantic_agent = lazy_module("pydantic_ai.agent")
 
-In = TypeVar("In", default=str)
-Out = TypeVar("Out", default=str)
 
-_Prompt: TypeAlias = "str | Sequence[pydantic_ai.UserContent] | None"
+type _Prompt = str | Sequence[pydantic_ai.UserContent] | None
 
 
-class PydanticAgent(AgentActor[In, Out]):
+class PydanticAgent[In = str, Out = str](AgentActor[In, Out]):
     """An agent that runs a pydantic-ai agent: `class Triage(PydanticAgent[str, Ticket])`.
 
     It needs the extra `pydantic-ai`. Subscribers of its task get the model's text as chunks, and

@@ -12,15 +12,22 @@ pydantic-ai would use its text or run its tool calls. We raise a `ModelAPIError`
 lost connection.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, TypeAlias, final, override
+from typing import Any, final, override
 
-from pydantic_ai import CallToolsNode, ModelAPIError, ModelRequestNode, UnexpectedModelBehavior
-from pydantic_ai.capabilities import AbstractCapability
+from pydantic_ai import (
+    CallToolsNode,
+    ModelAPIError,
+    ModelRequestNode,
+    ModelRequestPart,
+    ModelResponse,
+    RunContext,
+    UnexpectedModelBehavior,
+)
+from pydantic_ai.capabilities import AbstractCapability, AgentNode, NodeResult
+from pydantic_ai.models import Model, ModelRequestContext
 from pydantic_ai.models.fallback import FallbackModel
 from pydantic_ai.models.wrapper import WrapperModel
 
@@ -32,12 +39,7 @@ from effactor.agents._finish_reasons import (
     is_broken_off,
 )
 
-if TYPE_CHECKING:
-    from pydantic_ai import ModelRequestPart, ModelResponse, RunContext
-    from pydantic_ai.capabilities import AgentNode, NodeResult
-    from pydantic_ai.models import Model, ModelRequestContext
-
-ResponseFields: TypeAlias = Mapping[str, Any]
+type ResponseFields = Mapping[str, Any]
 """The fields of a `ModelResponse`. A durable run has them only as JSON."""
 
 

@@ -23,8 +23,6 @@ may change in any release. `_pydantic_names.py` lists them, and checks them befo
 imported.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from copy import copy
@@ -34,26 +32,23 @@ from functools import partial
 from itertools import count
 from typing import TYPE_CHECKING, Any, Final, cast, final, override
 
-from pydantic_ai import durable_exec
+from pydantic_ai import AbstractToolset, AgentRunResult, RunContext, durable_exec
+from pydantic_ai.capabilities import WrapRunHandler
+from pydantic_ai.models import Model, ModelRequestContext
 
 from effactor._steps.checkpoints import CheckpointId
-from effactor._steps.scopes import current_scope
+from effactor._steps.scopes import KeyScope, current_scope
 from effactor.agents._finish_reasons import CUT_OFF
 from effactor.agents._pydantic_cut_off import finish_reason_of, require_not_broken_off
-from effactor.agents._pydantic_usage import SHARES_AS_JSON, book_of
+from effactor.agents._pydantic_usage import SHARES_AS_JSON, UsageBook, book_of
 from effactor.programs._checkpoints import checkpoint
 from effactor.programs._current_step import step_attempt
 from effactor.programs._exits import Succeeded
 
 if TYPE_CHECKING:
-    from pydantic_ai import AbstractToolset, AgentRunResult, RunContext
     from pydantic_ai.agent import AbstractAgent, EventStreamHandler
-    from pydantic_ai.capabilities import WrapRunHandler
-    from pydantic_ai.models import Model, ModelRequestContext
 
     from effactor._steps.begun_calls import BegunCalls
-    from effactor._steps.scopes import KeyScope
-    from effactor.agents._pydantic_usage import UsageBook
 
 # A tool may run other agents. We store their token usage in the tool's result, under this key.
 _USAGE: Final = "effactor_usage"

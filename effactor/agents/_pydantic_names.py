@@ -1,7 +1,5 @@
 """Checks that pydantic-ai has the recent and private names that durable agents need."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from effactor._internal.private_names import Defined, PrivateNames

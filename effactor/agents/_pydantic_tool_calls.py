@@ -11,27 +11,27 @@ Rejected: making the run stuck if a call that had already begun now asks for app
 before an ordinary approval request looks the same, and no deployment could repair that run.
 """
 
-from __future__ import annotations
-
 from collections.abc import AsyncGenerator, Awaitable, Callable
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final, final, override
 
-from pydantic_ai import ApprovalRequired, CallDeferred, ModelResponse
-from pydantic_ai.capabilities import AbstractCapability, CapabilityOrdering
+from pydantic_ai import ApprovalRequired, CallDeferred, ModelResponse, RunContext, ToolCallPart
+from pydantic_ai.capabilities import (
+    AbstractCapability,
+    CapabilityOrdering,
+    WrapOutputProcessHandler,
+    WrapToolExecuteHandler,
+)
 
 from effactor._internal.context_managers import asynccontextmanager
-from effactor._steps.scopes import current_scope
+from effactor._steps.scopes import KeyScope, current_scope
 from effactor.programs._checkpoints import checkpoint
 
 if TYPE_CHECKING:
-    from pydantic_ai import RunContext, ToolCallPart
-    from pydantic_ai.capabilities import WrapOutputProcessHandler, WrapToolExecuteHandler
     from pydantic_ai.output import OutputContext
     from pydantic_ai.tools import ToolDefinition
 
     from effactor._steps.begun_calls import BegunCalls
-    from effactor._steps.scopes import KeyScope
 
 # The entry in a response's metadata that maps the ids of deferred tool calls to their idempotency
 # keys.

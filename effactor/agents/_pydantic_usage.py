@@ -20,23 +20,18 @@ remains of a shared budget.
 `_usage_attribution` is private to pydantic-ai; `_pydantic_names.py` checks it.
 """
 
-from __future__ import annotations
-
 import weakref
-from typing import TYPE_CHECKING, Final, TypeAlias, final
+from collections.abc import Generator
+from typing import Final, TypeAlias, final
 
 from pydantic import TypeAdapter
 from pydantic_ai._usage_attribution import accumulate, record_usage
 from pydantic_ai.usage import RunUsage
 
 from effactor._internal.context_managers import contextmanager
+from effactor._steps.scopes import KeyScope
 
-if TYPE_CHECKING:
-    from collections.abc import Generator
-
-    from effactor._steps.scopes import KeyScope
-
-Shares: TypeAlias = dict[str, RunUsage]
+Shares: TypeAlias = dict[str, RunUsage]  # noqa: UP040
 """Maps the name of an agent run or tool call to the usage that it caused."""
 
 SHARES_AS_JSON: Final = TypeAdapter[Shares](Shares)

@@ -1,7 +1,5 @@
 """`AgentRun`: one run of an agent, with its result and the events of all its subtasks."""
 
-from __future__ import annotations
-
 import sys
 import warnings
 from asyncio import CancelledError
@@ -24,7 +22,7 @@ _END: Any = object()
 
 
 @dataclass(eq=False, repr=False)
-class AgentRun(Iterated[TaskEvent], Generic[Out_co]):
+class AgentRun(Iterated[TaskEvent], Generic[Out_co]):  # noqa: UP046
     """A run of an agent. It starts when it is iterated or awaited.
 
     `async for event in run` yields the events of the agent and of all agents that work for it. At

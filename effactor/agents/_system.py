@@ -1,16 +1,13 @@
 """`AgentSystem`: run agents and flows in an actor system, and find agents by their cards."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Sequence
 from inspect import isawaitable
 from itertools import count
-from typing import Any, Protocol, Self, TypeAlias, TypedDict, TypeVar, Unpack, override
+from typing import Any, Protocol, Self, TypeAlias, TypedDict, Unpack, override
 from weakref import WeakKeyDictionary, WeakValueDictionary
 
 from effactor._internal.arguments import Duration, check_type, seconds
 from effactor._internal.arguments import count as a_count
-from effactor._internal.typevars import In, M, Out
 from effactor.actors._actor import Actor
 from effactor.actors._checks import check_spawn
 from effactor.actors._ref import ActorRef
@@ -24,7 +21,7 @@ from effactor.programs._structure import require_function
 from effactor_interpreters.runtime.interface.services import Services
 from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
-Catalogue: TypeAlias = list[tuple[ActorRef[Any], AgentCard]]
+Catalogue: TypeAlias = list[tuple[ActorRef[Any], AgentCard]]  # noqa: UP040
 """Running agents, each with its card."""
 
 
@@ -46,17 +43,13 @@ class _Runs:
 _RUNS: WeakKeyDictionary[ActorSystem, _Runs] = WeakKeyDictionary()
 
 
-In_contra = TypeVar("In_contra", contravariant=True)
-Out_co = TypeVar("Out_co", covariant=True)
-
-
-class FlowLike(Protocol[In_contra, Out_co]):
+class FlowLike[In, Out](Protocol):
     """The part of `Flow` that this module needs.
 
     We cannot import `Flow`, because the flow package imports this package.
     """
 
-    def to_program(self, input: In_contra, /) -> Program[Out_co, Exception]:  # noqa: A002 - as in `run`
+    def to_program(self, input: In, /) -> Program[Out, Exception]:  # noqa: A002 - as in `run`
         """Convert the flow to a program."""
         ...
 
@@ -66,7 +59,7 @@ def _check_flow(where: str, flow: object) -> None:
         raise not_a_flow(where, "flow", flow)
 
 
-class FlowAgent(AgentActor[In, Out]):
+class FlowAgent[In, Out](AgentActor[In, Out]):
     """An agent that runs a whole flow as one task. The flow's agents run as its subtasks."""
 
     def __init__(self, flow: FlowLike[In, Out]) -> None:
@@ -107,7 +100,7 @@ class AgentSystem:
 
     # ------------------------------------------------------------ running agents and flows
 
-    def run(
+    def run[In, Out](
         self,
         agent: Callable[[], Actor[Assignment[In, Out]]],
         input: In,  # noqa: A002 - named like `Task.input`
@@ -158,7 +151,7 @@ class AgentSystem:
         if self._runs.get(run.run_id) is run:  # a newer run may have reused the id
             del self._runs[run.run_id]
 
-    async def run_flow(self, flow: FlowLike[In, Out], input: In) -> Out:  # noqa: A002 - as in `run`
+    async def run_flow[In, Out](self, flow: FlowLike[In, Out], input: In) -> Out:  # noqa: A002 - as in `run`
         """Run a flow, and return its output.
 
         Args:
@@ -171,7 +164,7 @@ class AgentSystem:
         _check_flow("run_flow", flow)
         return await self.actor_system.run_free(flow.to_program(input))
 
-    def run_flow_stream(
+    def run_flow_stream[In, Out](
         self,
         flow: FlowLike[In, Out],
         input: In,  # noqa: A002 - as in `run`
@@ -209,7 +202,7 @@ class AgentSystem:
 
     # ------------------------------------------------------------ spawning and finding agents
 
-    async def spawn(
+    async def spawn[M](
         self,
         agent: Callable[[], Actor[M]],
         name: str | None = None,

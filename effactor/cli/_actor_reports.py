@@ -1,7 +1,5 @@
 """The work of `effactor actors`: show the persistent actors of a store, without the user's code."""
 
-from __future__ import annotations
-
 import shlex
 import time
 from functools import partial

@@ -3,13 +3,10 @@
 These commands need no actor system and no `Durable`, whose imports would double their time.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Coroutine
 from pathlib import Path
 
-from effactor._internal.typevars import T
 from effactor.cli._console import WrongInput
 from effactor.errors import EffactorError
 from effactor_interpreters.storage.database import Database
@@ -18,7 +15,7 @@ from effactor_interpreters.storage.sqlite.database import SqliteDatabase
 from effactor_interpreters.storage.urls import file_name_of, is_url, plain_address
 
 
-def run_on_store(store: str, request: Callable[[Database], Awaitable[T]]) -> T:
+def run_on_store[T](store: str, request: Callable[[Database], Awaitable[T]]) -> T:
     """Run the async function *request* on the database of *store*, and return the result."""
     if store.lower().startswith("temporal:"):
         raise WrongInput(
@@ -42,7 +39,7 @@ def check_store(store: str) -> None:
     run_on_store(store, lambda database: database.start())
 
 
-def run_request(request: Coroutine[object, object, T]) -> T:
+def run_request[T](request: Coroutine[object, object, T]) -> T:
     """Run *request*, and convert expected errors, such as an unknown run id, to `WrongInput`."""
     try:
         return asyncio.run(request)

@@ -1,7 +1,5 @@
 """`effactor actors`: the options and the help of the commands that show persistent actors."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import click

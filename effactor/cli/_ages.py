@@ -4,8 +4,6 @@ Rejected: a library such as pytimeparse. It reads "1M" as a minute, so whoever m
 prune nearly everything.
 """
 
-from __future__ import annotations
-
 import re
 from datetime import UTC, date, datetime, timedelta
 from typing import Final

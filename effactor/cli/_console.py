@@ -3,8 +3,6 @@
 `effactor --help` loads this module, so rich is imported only where it is used.
 """
 
-from __future__ import annotations
-
 import json
 import logging
 import os

@@ -1,7 +1,5 @@
 """`effactor dry-run`: show what a program would do."""
 
-from __future__ import annotations
-
 import inspect
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any

@@ -1,7 +1,5 @@
 """`effactor flow`: check and draw YAML or JSON flow files, and print their schema."""
 
-from __future__ import annotations
-
 import json
 from functools import partial
 from pathlib import Path

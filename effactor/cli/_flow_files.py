@@ -1,11 +1,8 @@
 """Read the FILE argument of `effactor flow`, with the names in the modules of `--registry`."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 
-from effactor._internal.typevars import A
 from effactor.cli._targets import load_module
 from effactor.flow._serialization.json_yaml import MAX_DOCUMENT_SIZE
 from effactor.flow._serialization.names import Registry
@@ -25,7 +22,7 @@ def is_json(file: Path) -> bool:
     return file.suffix.lower() == ".json"
 
 
-def read_file(file: Path, modules: tuple[str, ...], read: Callable[[bytes, Registry], A]) -> A:
+def read_file[A](file: Path, modules: tuple[str, ...], read: Callable[[bytes, Registry], A]) -> A:
     names = registry_of(modules) if modules else _EmptyRegistry()
     with file.open("rb") as stream:
         content = stream.read(MAX_DOCUMENT_SIZE + 1)  # enough for `read` to refuse a larger file

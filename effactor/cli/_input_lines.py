@@ -1,7 +1,5 @@
 """`InputLines`: read the file that is passed to `effactor run --input`."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Iterator
 from io import TextIOWrapper

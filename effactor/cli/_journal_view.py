@@ -1,7 +1,5 @@
 """The journal of a durable run as lines and as a diagram, for `effactor runs show`."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Container, Iterator
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """`effactor mailbox`: list, resend and drop the dead letters of a `RedisMailbox`."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Any, Final, Literal
 

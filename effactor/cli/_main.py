@@ -1,7 +1,5 @@
 """`main`: the entry point of the command, its subcommands, and how errors are printed."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from importlib import import_module

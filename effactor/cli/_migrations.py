@@ -1,7 +1,5 @@
 """`effactor migrations`: print the schema's SQL, for workers that may not alter tables."""
 
-from __future__ import annotations
-
 import click
 
 from effactor.cli._console import WrongInput, document

@@ -1,7 +1,5 @@
 """`effactor move`: move the store in a SQLite file to Postgres."""
 
-from __future__ import annotations
-
 from functools import partial
 from pathlib import Path
 

@@ -10,15 +10,13 @@ The target can be:
   such as "sold", or a label and a note, such as ("malformed", 'line 212: "quantity" missing').
 """
 
-from __future__ import annotations
-
 import contextlib
 import inspect
 import json
 import time
 from collections import Counter
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias, cast
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
 
 import click
 
@@ -43,7 +41,7 @@ if TYPE_CHECKING:
 
     from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
-Runnable: TypeAlias = Program[Any, Any, Any] | Callable[..., object]
+type Runnable = Program[Any, Any, Any] | Callable[..., object]
 """A valid target of `effactor run`. `parameters_of` rejects anything else."""
 
 _MAX_NOTES_PER_LABEL: Final = 8

@@ -1,7 +1,5 @@
 """The work of the commands of `effactor runs` that change runs, without running them."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 from contextlib import suppress

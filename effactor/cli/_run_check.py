@@ -1,7 +1,5 @@
 """The work of `effactor runs check`, the check before a deploy."""
 
-from __future__ import annotations
-
 import itertools
 import logging
 from collections.abc import Mapping

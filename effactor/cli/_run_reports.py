@@ -1,7 +1,5 @@
 """The work of `effactor runs list`, `show`, `result` and `progress`, which only read."""
 
-from __future__ import annotations
-
 import shlex
 from functools import partial
 from typing import Final, NamedTuple

@@ -1,7 +1,5 @@
 """`effactor simulate` and `effactor replay`: run a scenario under many schedules, or replay one."""
 
-from __future__ import annotations
-
 import json
 import re
 import time

@@ -1,7 +1,5 @@
 """Import the user's code from command-line arguments of the form MODULE:NAME."""
 
-from __future__ import annotations
-
 import importlib
 import inspect
 import os

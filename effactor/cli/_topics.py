@@ -1,7 +1,5 @@
 """`effactor topics`: show and change the consumer groups and dead letters of a broker."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, Literal
@@ -10,7 +8,6 @@ import click
 
 import effactor.cli._console as console
 from effactor._internal.quoting import one_line
-from effactor._internal.typevars import T
 from effactor.cli._console import MAX_LINE_WIDTH, WrongInput, document, print_dead_letters
 
 if TYPE_CHECKING:
@@ -83,7 +80,7 @@ def drop(*, every: bool, **options: Any) -> None:
     _process_dead_letters("drop", **options)
 
 
-def _ask_server(
+def _ask_server[T](
     request: Callable[[Broker], Awaitable[T]], broker: str, kafka_config: Path | None
 ) -> T:
     """Run the async function *request* against the Kafka server at the address *broker*."""

@@ -1,7 +1,5 @@
 """Show where the user's code has raised an exception, without the frames of libraries."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

@@ -1,7 +1,5 @@
 """`effactor ui`: serve a web page about a database's durable runs, on localhost only."""
 
-from __future__ import annotations
-
 import getpass
 import os
 import socket

@@ -1,7 +1,5 @@
 """`effactor worker`: run an app of stream agents."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 import click

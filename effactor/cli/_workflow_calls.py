@@ -1,18 +1,13 @@
 """Parse a workflow's name or call from a command-line option, without using `eval`."""
 
-from __future__ import annotations
-
 import ast
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from collections.abc import Sequence
+from typing import Any, Final, NamedTuple
 
 from effactor._internal.quoting import quoted
 from effactor.cli._console import WrongInput
 from effactor.cli._targets import load, suggest
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from effactor.programs._program import Program
+from effactor.programs._program import Program
 
 _EXAMPLE: Final = """'shop.jobs:sync("ada")'"""
 

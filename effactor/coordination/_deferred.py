@@ -1,26 +1,19 @@
 """`Deferred`: a result that one program sets and others wait for, like Concurrent ML's ivar."""
 
-from __future__ import annotations
-
 from collections import OrderedDict
-from typing import TYPE_CHECKING, Any, ClassVar, Generic, Never, TypeVar, final, override
+from collections.abc import Iterator
+from typing import Any, ClassVar, Never, final, override
 
 import effactor.programs._structure as structure
 from effactor._internal.quoting import quoted
-from effactor._internal.typevars import A, A_co, E_co
-from effactor.coordination._handle import CoordinationHandle, W
+from effactor._internal.typevars import A_co, E_co
+from effactor.coordination._handle import CoordinationHandle
 from effactor.programs._exits import FailedWith, Succeeded
 from effactor.programs._operation import InternalOperation
 from effactor.programs._program import Program
 
-if TYPE_CHECKING:
-    from collections.abc import Iterator
 
-    from effactor.programs._program import Program
-X = TypeVar("X", default=Never)  # the type of error with which a deferred can fail
-
-
-class DeferredState(Generic[W]):
+class DeferredState[W]:
     """The state of a deferred, and the waiting programs.
 
     Attributes:
@@ -53,7 +46,7 @@ class DeferredState(Generic[W]):
 
 
 @final
-class Deferred(CoordinationHandle, Generic[A, X]):
+class Deferred[A, X = Never](CoordinationHandle):
     """A result that one program sets once and other programs wait for.
 
     Programs and actors can share it. It is incomplete at the start of each system, simulation and

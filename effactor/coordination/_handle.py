@@ -5,13 +5,9 @@ A handle has no mutable state. Each interpreter keeps its own state object for t
 dict would be slow, because finding its first key means skipping all previously removed keys.
 """
 
-from __future__ import annotations
-
-from typing import Any, ClassVar, Never, Self, TypeVar, override
+from typing import Any, ClassVar, Never, Self, override
 
 from effactor._internal.quoting import quoted
-
-W = TypeVar("W")  # the object by which an interpreter represents a waiting program
 
 
 class CoordinationHandle:

@@ -1,7 +1,5 @@
 """`Limit`: a limit on concurrency or on a rate, which all runs share by its name."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Final, final, override
 
@@ -9,7 +7,7 @@ import effactor.programs._structure as structure
 from effactor._internal.arguments import Duration, check_type, count, in_seconds
 from effactor._internal.input_limits import USE_A_HASH
 from effactor._internal.quoting import quoted
-from effactor._internal.typevars import A, A_co, E, E_co, F
+from effactor._internal.typevars import A_co, E_co
 from effactor.programs._operation import InternalOperation
 from effactor.programs._program import AnyProgram, Program
 
@@ -67,7 +65,7 @@ class Limit:
         object.__setattr__(self, "size", count("Limit", "size", size))
         object.__setattr__(self, "per", float(in_seconds("Limit", "per", per)))
 
-    def with_permit(self, program: Program[A, E, F]) -> Program[A, E, F]:
+    def with_permit[A, E, F](self, program: Program[A, E, F]) -> Program[A, E, F]:
         """Run a program within the limit.
 
         Args:

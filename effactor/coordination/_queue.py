@@ -5,20 +5,18 @@ putters add their items. So a getter waits only if the queue is empty, and a put
 the queue is full.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left, insort
 from collections import OrderedDict, deque
 from collections.abc import Callable, Iterator
 from heapq import heapify, heappop, heappush
 from operator import attrgetter, not_
-from typing import Any, ClassVar, Generic, Literal, NamedTuple, final, override
+from typing import Any, ClassVar, Literal, NamedTuple, final, override
 
 import effactor.programs._structure as structure
 from effactor._internal.arguments import check_choice, count
 from effactor._internal.quoting import quoted
-from effactor._internal.typevars import A, A_co, B, E, E_co, F, F_co
-from effactor.coordination._handle import CoordinationHandle, W
+from effactor._internal.typevars import A_co, E_co, F_co
+from effactor.coordination._handle import CoordinationHandle
 from effactor.programs._operation import InternalOperation
 from effactor.programs._program import Always, AnyProgram, Composite, Map, Program
 from effactor.programs._resources import Bracket
@@ -39,7 +37,7 @@ class QueueEntry(NamedTuple):
     item: object
 
 
-class QueueState(Generic[W]):
+class QueueState[W]:
     """The items in one queue, and the programs that are blocked on it.
 
     Attributes:
@@ -143,7 +141,7 @@ class QueueState(Generic[W]):
 
 
 @final
-class Queue(CoordinationHandle, Generic[A]):
+class Queue[A](CoordinationHandle):
     """A queue: some programs put items, others get them.
 
     Programs and actors can share it. It is empty at the start of each system, simulation and dry
@@ -236,7 +234,7 @@ class Queue(CoordinationHandle, Generic[A]):
         """
         return QueueJoin(self)
 
-    def process(self, function: Callable[[A], Program[B, E, F]]) -> Program[B, E, F]:
+    def process[B, E, F](self, function: Callable[[A], Program[B, E, F]]) -> Program[B, E, F]:
         """Take one item, run a program for it, and always mark it as finished.
 
         Args:

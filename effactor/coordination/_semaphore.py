@@ -4,27 +4,21 @@ A semaphore (Dijkstra, "Cooperating sequential processes", 1965) serves the firs
 first, even if it needs many permits. Smaller requests wait behind it, so large ones do not starve.
 """
 
-from __future__ import annotations
-
 from collections import OrderedDict
-from typing import TYPE_CHECKING, Any, ClassVar, Generic, final, override
+from collections.abc import Iterator
+from typing import Any, ClassVar, final, override
 
 import effactor.programs._structure as structure
 from effactor._internal.arguments import count
 from effactor._internal.quoting import quoted
-from effactor._internal.typevars import A, A_co, E, E_co, F, F_co
-from effactor.coordination._handle import CoordinationHandle, W
+from effactor._internal.typevars import A_co, E_co, F_co
+from effactor.coordination._handle import CoordinationHandle
 from effactor.programs._operation import InternalOperation
 from effactor.programs._program import Always, AnyProgram, Composite, Program
 from effactor.programs._resources import Bracket
 
-if TYPE_CHECKING:
-    from collections.abc import Iterator
 
-    from effactor.programs._program import Program
-
-
-class SemaphoreState(Generic[W]):
+class SemaphoreState[W]:
     """A semaphore's available permits, and the programs that wait for permits.
 
     Attributes:
@@ -97,7 +91,7 @@ class Semaphore(CoordinationHandle):
         super().__init__(name)
         self.permits: int = count("Semaphore", "permits", permits)
 
-    def with_permit(self, program: Program[A, E, F]) -> Program[A, E, F]:
+    def with_permit[A, E, F](self, program: Program[A, E, F]) -> Program[A, E, F]:
         """Run a program while holding one permit.
 
         Args:
@@ -154,7 +148,7 @@ class Permits(structure.FunctionValue):
     _semaphore: Semaphore
     _permits: int
 
-    def __call__(self, program: Program[A, E, F]) -> Program[A, E, F]:
+    def __call__[A, E, F](self, program: Program[A, E, F]) -> Program[A, E, F]:
         """Hold the permits while *program* runs."""
         program = structure.require_program("with_permits", "program", program)
         return WithPermits(self._semaphore, self._permits, program)

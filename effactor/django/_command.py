@@ -1,7 +1,5 @@
 """`manage.py effactor`: the subcommands of `effactor`, with the project's settings."""
 
-from __future__ import annotations
-
 import asyncio
 import copy
 from typing import Any, Final

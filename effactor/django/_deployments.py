@@ -11,8 +11,6 @@ Rejected: a schema of runs for each `search_path`. It would leave the runs of ex
 behind.
 """
 
-from __future__ import annotations
-
 from typing import Any, Final, NamedTuple
 
 from django import db

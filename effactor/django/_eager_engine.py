@@ -18,8 +18,6 @@ Rejected:
 * The simulator. It takes over the threads and the clock of the whole test.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections import deque
@@ -28,7 +26,7 @@ from concurrent.futures import Executor, Future
 from contextlib import AsyncExitStack, suppress
 from dataclasses import dataclass
 from functools import partial
-from typing import Any, Final, NamedTuple, ParamSpec, TypeVar, final, override
+from typing import Any, Final, NamedTuple, final, override
 
 from asgiref.sync import AsyncToSync, SyncToAsync
 
@@ -44,9 +42,6 @@ from effactor_interpreters.live.virtual_loop import VirtualLoop
 from effactor_interpreters.live.virtual_world import VirtualWorld
 from effactor_interpreters.runtime.interface.replicas import act_as_replica
 from effactor_interpreters.runtime.system.actor_system import ActorSystem
-
-A = TypeVar("A")
-P = ParamSpec("P")
 
 # Django's async ORM runs its queries in the executor that this dict has for the running loop. We
 # can stop using it once asgiref has a public way to name the thread of `sync_to_async`:
@@ -126,7 +121,7 @@ class _Jobs(Executor):
         self._is_shut_down = False
 
     @override
-    def submit(self, fn: Callable[P, A], /, *args: P.args, **kwargs: P.kwargs) -> Future[A]:
+    def submit[**P, A](self, fn: Callable[P, A], /, *args: P.args, **kwargs: P.kwargs) -> Future[A]:
         future: Future[A] = Future()
         self._queue.append(
             Job(partial(fn, *args, **kwargs), future, self._world.is_in_async_step())
@@ -194,7 +189,7 @@ class EagerEngine:
 
     # ------------------------------------------------------------ serving a call
 
-    async def serve(self, call: Callable[[Durable], Awaitable[A]], caller: Caller) -> A:
+    async def serve[A](self, call: Callable[[Durable], Awaitable[A]], caller: Caller) -> A:
         """Make a call of `durable`, and let *caller* perform the steps before and after it."""
         if caller.is_step:
             return await self._serve(call, caller)
@@ -203,7 +198,7 @@ class EagerEngine:
         async with self._turn:
             return await self._serve(call, caller)
 
-    async def _serve_beside(self, call: Callable[[Durable], Awaitable[A]], caller: Caller) -> A:
+    async def _serve_beside[A](self, call: Callable[[Durable], Awaitable[A]], caller: Caller) -> A:
         """Make a call while another thread performs the steps, and take over if that one leaves.
 
         The call cannot wait for its turn, because the current step may be waiting for this thread.
@@ -220,7 +215,7 @@ class EagerEngine:
             if not turn.cancel():
                 self._turn.release()
 
-    async def _serve(self, call: Callable[[Durable], Awaitable[A]], caller: Caller) -> A:
+    async def _serve[A](self, call: Callable[[Durable], Awaitable[A]], caller: Caller) -> A:
         if not caller.is_step:
             self._world.follow(caller.time)
         if caller.settles:
@@ -234,7 +229,7 @@ class EagerEngine:
             await self._settle(caller)
         return answer.result()
 
-    async def _wait_for(self, answer: asyncio.Future[A], caller: Caller) -> None:
+    async def _wait_for[A](self, answer: asyncio.Future[A], caller: Caller) -> None:
         """Perform steps and skip timers until *answer* is there."""
         while True:
             await self._work(caller, until=answer)
@@ -269,7 +264,7 @@ class EagerEngine:
         caller.timers += 1
         self._loop.skip(self._loop.seconds_to_timer())
 
-    async def _work(self, caller: Caller, until: asyncio.Future[A] | None = None) -> None:
+    async def _work[A](self, caller: Caller, until: asyncio.Future[A] | None = None) -> None:
         """Perform all steps that can begin, or only as many as the future *until* needs."""
         waits_for_real = False
         while True:

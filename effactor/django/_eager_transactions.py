@@ -3,11 +3,9 @@
 A *block* here is an `atomic` block of the application, as opposed to those of the test.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Generator, Mapping
 from contextlib import AbstractContextManager, ExitStack, closing
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from django.db import connections, transaction
 
@@ -19,8 +17,6 @@ from effactor.django._internals import (
     own_blocks,
     run_commit_callbacks,
 )
-
-A = TypeVar("A")
 
 _ABOUT_SAVEPOINTS: Final = ("SAVEPOINT", "RELEASE", "ROLLBACK")
 
@@ -81,7 +77,7 @@ def _like_autocommit_on(connection: Wrapper) -> Generator[None]:
         yield
 
 
-def _execute_in_savepoint(
+def _execute_in_savepoint[A](
     execute: Callable[..., A],
     sql: object,
     values: object,

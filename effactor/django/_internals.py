@@ -3,10 +3,9 @@
 They are the same from Django 5.2 on. `check_django` says so if a release has changed them.
 """
 
-from __future__ import annotations
-
+from collections.abc import Callable
 from itertools import takewhile
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from django.core.exceptions import ImproperlyConfigured
 from django.db import DEFAULT_DB_ALIAS, connections
@@ -15,8 +14,6 @@ from effactor._internal.private_names import PrivateNames, Used
 from effactor_interpreters.durable.performing.performer import LOG
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
     from django.db.transaction import Atomic
 
 _CONNECTION: Final = "django.db.backends.base.base:BaseDatabaseWrapper"
@@ -39,7 +36,7 @@ _DJANGO: Final = PrivateNames(
 )
 
 
-Wrapper: TypeAlias = Any
+type Wrapper = Any
 """A Django database connection (`DatabaseWrapper`). Django ships no type annotations."""
 
 

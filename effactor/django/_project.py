@@ -1,7 +1,5 @@
 """Reads a Django project's settings: which workflows it has, and where their runs are stored."""
 
-from __future__ import annotations
-
 import atexit
 import os
 import shutil

@@ -1,7 +1,5 @@
 """The Django app: checks the settings, creates the run tables, and empties them between tests."""
 
-from __future__ import annotations
-
 from typing import Any, override
 
 from django.apps import AppConfig

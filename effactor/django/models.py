@@ -1,7 +1,5 @@
 """The model for `@atomic`'s table. Only the migration needs it; the steps use plain SQL."""
 
-from __future__ import annotations
-
 from typing import Any, override
 
 from django.db import models

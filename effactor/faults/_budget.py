@@ -5,8 +5,6 @@ fault does not happen. So the simulator skips faults that no design could surviv
 simulators of TigerBeetle and FoundationDB do.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from copy import copy
 from dataclasses import dataclass
@@ -18,7 +16,7 @@ from effactor._internal.quoting import quoted
 from effactor.actors._ref import ActorRef
 from effactor.faults._fault import DEFAULT_DURATION, KINDS, Fault, Kind, Where, path_of
 
-Permission: TypeAlias = bool | int | Where | Iterable[Where]
+Permission: TypeAlias = bool | int | Where | Iterable[Where]  # noqa: UP040
 """The value of an option such as `Faults(crash=...)`.
 
 True allows the fault on any actor. An integer limits how often the fault happens. Any other value
@@ -328,7 +326,7 @@ class Situation:
     taken: int
 
 
-Recoverable: TypeAlias = Callable[[Situation], bool]
+Recoverable: TypeAlias = Callable[[Situation], bool]  # noqa: UP040
 
 
 # The predicate is a dataclass and not a closure, so that `Faults` with equal rules are equal.

@@ -4,8 +4,6 @@ The time of a fault can be an event, such as "before the third event of /payment
 unrelated messages change, but a time such as "after 0.5 seconds" may not.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, replace
 from typing import Any, Final, Literal, TypeAlias, get_args
@@ -14,7 +12,7 @@ from effactor._internal.arguments import Duration, check_choice, count, in_secon
 from effactor._internal.quoting import quoted
 from effactor.actors._ref import ActorRef
 
-Kind: TypeAlias = Literal[
+Kind: TypeAlias = Literal[  # noqa: UP040
     "crash",
     "restart",
     "pause",
@@ -33,10 +31,10 @@ Kind: TypeAlias = Literal[
     "kill_replica",
     "pause_replica",
 ]
-Recorded: TypeAlias = Kind | Literal["heal"]
-Where: TypeAlias = ActorRef[Any] | str
-Outcome: TypeAlias = Literal["error", "timeout", "maybe"]
-AnchorPlace: TypeAlias = Literal[
+type Recorded = Kind | Literal["heal"]
+Where: TypeAlias = ActorRef[Any] | str  # noqa: UP040
+Outcome: TypeAlias = Literal["error", "timeout", "maybe"]  # noqa: UP040
+type AnchorPlace = Literal[
     "before event", "after event", "before effect", "after effect", "call", "time"
 ]
 

@@ -4,8 +4,6 @@ The types are those of `AgentActor[input, output]` and of the functions' annotat
 type is `Any`, and fits everywhere.
 """
 
-from __future__ import annotations
-
 import inspect
 from collections.abc import Callable, Generator, Mapping
 from dataclasses import dataclass

@@ -1,11 +1,9 @@
 """Functions that create flows: from an agent or a function, as loops, or to run concurrently."""
 
-from __future__ import annotations
-
 import inspect
 from collections.abc import Awaitable, Callable, Sequence
 from copy import deepcopy
-from typing import Any, Final, TypeVar, overload
+from typing import Any, Final, overload
 
 import effactor.flow._flow as nodes
 from effactor._internal.arguments import Duration, bad_argument, count, seconds
@@ -19,26 +17,12 @@ from effactor.flow._flow import AnyFlow, Flow, require_flow, require_function
 from effactor.flow._loop_results import Continue, Done
 from effactor.flow.quorum import QuorumResult
 
-I = TypeVar("I")  # noqa: E741 - for input
-O = TypeVar("O")  # noqa: E741 - for output
-S = TypeVar("S")
-I1 = TypeVar("I1")
-I2 = TypeVar("I2")
-I3 = TypeVar("I3")
-I4 = TypeVar("I4")
-I5 = TypeVar("I5")
-O1 = TypeVar("O1")
-O2 = TypeVar("O2")
-O3 = TypeVar("O3")
-O4 = TypeVar("O4")
-O5 = TypeVar("O5")
-
 _INHERITED_INIT: Final = inspect.getattr_static(AgentActor, "__init__")
 
 
-def agent(
-    agent: Callable[[], Actor[Assignment[I, O]]], *, timeout: Duration | None = None
-) -> Flow[I, O]:
+def agent[In, Out](
+    agent: Callable[[], Actor[Assignment[In, Out]]], *, timeout: Duration | None = None
+) -> Flow[In, Out]:
     """Create a flow that runs a new agent for each task.
 
     Args:
@@ -61,9 +45,9 @@ def agent(
 
 
 @overload
-def pure(function: Callable[[I], Awaitable[O]]) -> Flow[I, O]: ...
+def pure[In, Out](function: Callable[[In], Awaitable[Out]]) -> Flow[In, Out]: ...
 @overload
-def pure(function: Callable[[I], O]) -> Flow[I, O]: ...
+def pure[In, Out](function: Callable[[In], Out]) -> Flow[In, Out]: ...
 def pure(function: Callable[[Any], Any]) -> Flow[Any, Any]:
     """Create a flow from a function.
 
@@ -77,7 +61,7 @@ def pure(function: Callable[[Any], Any]) -> Flow[Any, Any]:
     return nodes.PureStep(require_function("pure", "function", function, "the output"))
 
 
-def loop(body: Flow[I, Continue[I] | Done[O]], *, max_iter: int = 10) -> Flow[I, O]:
+def loop[In, Out](body: Flow[In, Continue[In] | Done[Out]], *, max_iter: int = 10) -> Flow[In, Out]:
     """Run a flow repeatedly until it returns `Done`.
 
     Args:
@@ -95,26 +79,26 @@ def loop(body: Flow[I, Continue[I] | Done[O]], *, max_iter: int = 10) -> Flow[I,
 
 
 @overload
-def loop_with_state(
-    body: Flow[tuple[I, S], tuple[Continue[I] | Done[O], S]],
+def loop_with_state[In, S, Out](
+    body: Flow[tuple[In, S], tuple[Continue[In] | Done[Out], S]],
     *,
     init_state: Callable[[], S],
     max_iter: int = 10,
-) -> Flow[I, O]: ...
+) -> Flow[In, Out]: ...
 @overload
-def loop_with_state(
-    body: Flow[tuple[I, S], tuple[Continue[I] | Done[O], S]],
+def loop_with_state[In, S, Out](
+    body: Flow[tuple[In, S], tuple[Continue[In] | Done[Out], S]],
     *,
     init_state: S,
     max_iter: int = 10,
-) -> Flow[I, O]: ...
+) -> Flow[In, Out]: ...
 @overload
-def loop_with_state(
-    body: Flow[tuple[I, Any], tuple[Continue[I] | Done[O], Any]],
+def loop_with_state[In, Out](
+    body: Flow[tuple[In, Any], tuple[Continue[In] | Done[Out], Any]],
     *,
     init_state: None = None,
     max_iter: int = 10,
-) -> Flow[I, O]: ...
+) -> Flow[In, Out]: ...
 def loop_with_state(
     body: Flow[Any, Any], *, init_state: object = None, max_iter: int = 10
 ) -> Flow[Any, Any]:
@@ -158,19 +142,21 @@ def _copy_state(state: object) -> object:
 # We can remove the overloads once mypy infers a union instead:
 # https://github.com/python/mypy/issues/12056
 @overload
-def broadcast(p: Flow[I, O1], q: Flow[I, O2], /) -> Flow[I, tuple[O1, O2]]: ...
+def broadcast[In, O1, O2](p: Flow[In, O1], q: Flow[In, O2], /) -> Flow[In, tuple[O1, O2]]: ...
 @overload
-def broadcast(p: Flow[I, O1], q: Flow[I, O2], r: Flow[I, O3], /) -> Flow[I, tuple[O1, O2, O3]]: ...
+def broadcast[In, O1, O2, O3](
+    p: Flow[In, O1], q: Flow[In, O2], r: Flow[In, O3], /
+) -> Flow[In, tuple[O1, O2, O3]]: ...
 @overload
-def broadcast(
-    p: Flow[I, O1], q: Flow[I, O2], r: Flow[I, O3], s: Flow[I, O4], /
-) -> Flow[I, tuple[O1, O2, O3, O4]]: ...
+def broadcast[In, O1, O2, O3, O4](
+    p: Flow[In, O1], q: Flow[In, O2], r: Flow[In, O3], s: Flow[In, O4], /
+) -> Flow[In, tuple[O1, O2, O3, O4]]: ...
 @overload
-def broadcast(
-    p: Flow[I, O1], q: Flow[I, O2], r: Flow[I, O3], s: Flow[I, O4], t: Flow[I, O5], /
-) -> Flow[I, tuple[O1, O2, O3, O4, O5]]: ...
+def broadcast[In, O1, O2, O3, O4, O5](
+    p: Flow[In, O1], q: Flow[In, O2], r: Flow[In, O3], s: Flow[In, O4], t: Flow[In, O5], /
+) -> Flow[In, tuple[O1, O2, O3, O4, O5]]: ...
 @overload
-def broadcast(*flows: Flow[I, O]) -> Flow[I, tuple[O, ...]]: ...
+def broadcast[In, Out](*flows: Flow[In, Out]) -> Flow[In, tuple[Out, ...]]: ...
 def broadcast(*flows: Flow[Any, Any]) -> Flow[Any, Any]:
     """Run flows concurrently with the same input, and return the tuple of their outputs.
 
@@ -188,25 +174,27 @@ def broadcast(*flows: Flow[Any, Any]) -> Flow[Any, Any]:
 
 
 @overload
-def zip_all(p: Flow[I1, O1], q: Flow[I2, O2], /) -> Flow[tuple[I1, I2], list[O1 | O2]]: ...
+def zip_all[I1, O1, I2, O2](
+    p: Flow[I1, O1], q: Flow[I2, O2], /
+) -> Flow[tuple[I1, I2], list[O1 | O2]]: ...
 @overload
-def zip_all(
+def zip_all[I1, O1, I2, O2, I3, O3](
     p: Flow[I1, O1], q: Flow[I2, O2], r: Flow[I3, O3], /
 ) -> Flow[tuple[I1, I2, I3], list[O1 | O2 | O3]]: ...
 @overload
-def zip_all(
+def zip_all[I1, O1, I2, O2, I3, O3, I4, O4](
     p: Flow[I1, O1], q: Flow[I2, O2], r: Flow[I3, O3], s: Flow[I4, O4], /
 ) -> Flow[tuple[I1, I2, I3, I4], list[O1 | O2 | O3 | O4]]: ...
 @overload
-def zip_all(
+def zip_all[I1, O1, I2, O2, I3, O3, I4, O4, I5, O5](
     p: Flow[I1, O1], q: Flow[I2, O2], r: Flow[I3, O3], s: Flow[I4, O4], t: Flow[I5, O5], /
 ) -> Flow[tuple[I1, I2, I3, I4, I5], list[O1 | O2 | O3 | O4 | O5]]: ...
 # This overload accepts any number of flows. The combined flow takes either a list whose items all
 # have the first flow's input type, or a tuple, whose item types are not checked.
 @overload
-def zip_all(
-    p: Flow[I, O], /, *flows: Flow[Any, O]
-) -> Flow[Sequence[I] | tuple[object, ...], list[O]]: ...
+def zip_all[In, Out](
+    p: Flow[In, Out], /, *flows: Flow[Any, Out]
+) -> Flow[Sequence[In] | tuple[object, ...], list[Out]]: ...
 def zip_all(*flows: Flow[Any, Any]) -> Flow[Any, Any]:
     """Run flows concurrently, each with its own input, and return the list of their outputs.
 
@@ -225,19 +213,21 @@ def zip_all(*flows: Flow[Any, Any]) -> Flow[Any, Any]:
 
 
 @overload
-def race(p: Flow[I, O1], q: Flow[I, O2], /) -> Flow[I, O1 | O2]: ...
+def race[In, O1, O2](p: Flow[In, O1], q: Flow[In, O2], /) -> Flow[In, O1 | O2]: ...
 @overload
-def race(p: Flow[I, O1], q: Flow[I, O2], r: Flow[I, O3], /) -> Flow[I, O1 | O2 | O3]: ...
+def race[In, O1, O2, O3](
+    p: Flow[In, O1], q: Flow[In, O2], r: Flow[In, O3], /
+) -> Flow[In, O1 | O2 | O3]: ...
 @overload
-def race(
-    p: Flow[I, O1], q: Flow[I, O2], r: Flow[I, O3], s: Flow[I, O4], /
-) -> Flow[I, O1 | O2 | O3 | O4]: ...
+def race[In, O1, O2, O3, O4](
+    p: Flow[In, O1], q: Flow[In, O2], r: Flow[In, O3], s: Flow[In, O4], /
+) -> Flow[In, O1 | O2 | O3 | O4]: ...
 @overload
-def race(
-    p: Flow[I, O1], q: Flow[I, O2], r: Flow[I, O3], s: Flow[I, O4], t: Flow[I, O5], /
-) -> Flow[I, O1 | O2 | O3 | O4 | O5]: ...
+def race[In, O1, O2, O3, O4, O5](
+    p: Flow[In, O1], q: Flow[In, O2], r: Flow[In, O3], s: Flow[In, O4], t: Flow[In, O5], /
+) -> Flow[In, O1 | O2 | O3 | O4 | O5]: ...
 @overload
-def race(*flows: Flow[I, O]) -> Flow[I, O]: ...
+def race[In, Out](*flows: Flow[In, Out]) -> Flow[In, Out]: ...
 def race(*flows: Flow[Any, Any]) -> Flow[Any, Any]:
     """Run flows concurrently with the same input, and return the first output or failure.
 
@@ -255,19 +245,21 @@ def race(*flows: Flow[Any, Any]) -> Flow[Any, Any]:
 
 
 @overload
-def first_success(p: Flow[I, O1], q: Flow[I, O2], /) -> Flow[I, O1 | O2]: ...
+def first_success[In, O1, O2](p: Flow[In, O1], q: Flow[In, O2], /) -> Flow[In, O1 | O2]: ...
 @overload
-def first_success(p: Flow[I, O1], q: Flow[I, O2], r: Flow[I, O3], /) -> Flow[I, O1 | O2 | O3]: ...
+def first_success[In, O1, O2, O3](
+    p: Flow[In, O1], q: Flow[In, O2], r: Flow[In, O3], /
+) -> Flow[In, O1 | O2 | O3]: ...
 @overload
-def first_success(
-    p: Flow[I, O1], q: Flow[I, O2], r: Flow[I, O3], s: Flow[I, O4], /
-) -> Flow[I, O1 | O2 | O3 | O4]: ...
+def first_success[In, O1, O2, O3, O4](
+    p: Flow[In, O1], q: Flow[In, O2], r: Flow[In, O3], s: Flow[In, O4], /
+) -> Flow[In, O1 | O2 | O3 | O4]: ...
 @overload
-def first_success(
-    p: Flow[I, O1], q: Flow[I, O2], r: Flow[I, O3], s: Flow[I, O4], t: Flow[I, O5], /
-) -> Flow[I, O1 | O2 | O3 | O4 | O5]: ...
+def first_success[In, O1, O2, O3, O4, O5](
+    p: Flow[In, O1], q: Flow[In, O2], r: Flow[In, O3], s: Flow[In, O4], t: Flow[In, O5], /
+) -> Flow[In, O1 | O2 | O3 | O4 | O5]: ...
 @overload
-def first_success(*flows: Flow[I, O]) -> Flow[I, O]: ...
+def first_success[In, Out](*flows: Flow[In, Out]) -> Flow[In, Out]: ...
 def first_success(*flows: Flow[Any, Any]) -> Flow[Any, Any]:
     """Run flows concurrently with the same input, until one of them succeeds.
 
@@ -285,29 +277,29 @@ def first_success(*flows: Flow[Any, Any]) -> Flow[Any, Any]:
 
 
 @overload
-def at_least(
-    min_success: int, p: Flow[I, O1], q: Flow[I, O2], /
-) -> Flow[I, QuorumResult[O1 | O2]]: ...
+def at_least[In, O1, O2](
+    min_success: int, p: Flow[In, O1], q: Flow[In, O2], /
+) -> Flow[In, QuorumResult[O1 | O2]]: ...
 @overload
-def at_least(
-    min_success: int, p: Flow[I, O1], q: Flow[I, O2], r: Flow[I, O3], /
-) -> Flow[I, QuorumResult[O1 | O2 | O3]]: ...
+def at_least[In, O1, O2, O3](
+    min_success: int, p: Flow[In, O1], q: Flow[In, O2], r: Flow[In, O3], /
+) -> Flow[In, QuorumResult[O1 | O2 | O3]]: ...
 @overload
-def at_least(
-    min_success: int, p: Flow[I, O1], q: Flow[I, O2], r: Flow[I, O3], s: Flow[I, O4], /
-) -> Flow[I, QuorumResult[O1 | O2 | O3 | O4]]: ...
+def at_least[In, O1, O2, O3, O4](
+    min_success: int, p: Flow[In, O1], q: Flow[In, O2], r: Flow[In, O3], s: Flow[In, O4], /
+) -> Flow[In, QuorumResult[O1 | O2 | O3 | O4]]: ...
 @overload
-def at_least(
+def at_least[In, O1, O2, O3, O4, O5](
     min_success: int,
-    p: Flow[I, O1],
-    q: Flow[I, O2],
-    r: Flow[I, O3],
-    s: Flow[I, O4],
-    t: Flow[I, O5],
+    p: Flow[In, O1],
+    q: Flow[In, O2],
+    r: Flow[In, O3],
+    s: Flow[In, O4],
+    t: Flow[In, O5],
     /,
-) -> Flow[I, QuorumResult[O1 | O2 | O3 | O4 | O5]]: ...
+) -> Flow[In, QuorumResult[O1 | O2 | O3 | O4 | O5]]: ...
 @overload
-def at_least(min_success: int, *flows: Flow[I, O]) -> Flow[I, QuorumResult[O]]: ...
+def at_least[In, Out](min_success: int, *flows: Flow[In, Out]) -> Flow[In, QuorumResult[Out]]: ...
 def at_least(min_success: int, *flows: Flow[Any, Any]) -> Flow[Any, Any]:
     """Run flows concurrently with the same input, and wait for all of them.
 

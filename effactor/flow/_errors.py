@@ -1,7 +1,5 @@
 """The errors of flows."""
 
-from __future__ import annotations
-
 from typing import Any, override
 
 from effactor._internal.errors import EffactorError, exported_by

@@ -10,8 +10,6 @@ JSON and YAML. The exception is an agent's `timeout`, which is stored as `time_l
 `timeout` is a method of every flow.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final, Generic, TypeAlias, TypeIs, TypeVar, overload
@@ -27,14 +25,11 @@ from effactor.programs._program import Program
 from effactor.schedules._kinds import checked_schedule
 from effactor.schedules._schedule import Schedule
 
-I2 = TypeVar("I2")
-O2 = TypeVar("O2")
-O3 = TypeVar("O3")
 I_contra = TypeVar("I_contra", contravariant=True)
 O_co = TypeVar("O_co", covariant=True)
 
 
-class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
+class Flow(structure.FunctionValue, Generic[I_contra, O_co]):  # noqa: UP046
     """A workflow of agents that takes an input of type `I` and returns an output of type `O`.
 
     Flows can be compared, hashed and pickled, and one flow can run many times. Functions in a flow
@@ -57,9 +52,9 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
             raise AttributeError(_immutable_text(self, name))
 
     @overload
-    def map(self, function: Callable[[O_co], Awaitable[O2]]) -> Flow[I_contra, O2]: ...
+    def map[O2](self, function: Callable[[O_co], Awaitable[O2]]) -> Flow[I_contra, O2]: ...
     @overload
-    def map(self, function: Callable[[O_co], O2]) -> Flow[I_contra, O2]: ...
+    def map[O2](self, function: Callable[[O_co], O2]) -> Flow[I_contra, O2]: ...
     def map(self, function: Callable[[Any], Any]) -> Flow[Any, Any]:
         """Apply a function to the output.
 
@@ -71,7 +66,7 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
         """
         return MapStep(self, require_function("map", "function", function, "the new output"))
 
-    def flat_map(
+    def flat_map[O2](
         self,
         next: Flow[O_co, O2]  # noqa: A002 - as it is written in YAML
         | Callable[[O_co], Flow[O_co, O2] | Awaitable[Flow[O_co, O2]]],
@@ -98,15 +93,15 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
     # once pyright is fixed. The check is `_isOverlappingOverload` in:
     # https://github.com/microsoft/pyright/blob/93a6550b2acc61d930edf54ad4621638cdc70777/packages/pyright-internal/src/analyzer/checker.ts
     @overload
-    def zip(
+    def zip[O2](
         self, other: Flow[I_contra, O2]
     ) -> Flow[I_contra | tuple[I_contra, I_contra], tuple[O_co, O2]]: ...
     @overload
-    def zip(
+    def zip[I2, O3, O2](
         self: Flow[I2 | tuple[I2, I2], O3], other: Flow[I2, O2]
     ) -> Flow[I2 | tuple[I_contra, I2], tuple[O3, O2]]: ...
     @overload
-    def zip(  # pyright: ignore[reportOverlappingOverload]
+    def zip[I2, O2](  # pyright: ignore[reportOverlappingOverload]
         self, other: Flow[I2, O2]
     ) -> Flow[tuple[I_contra, I2], tuple[O_co, O2]]: ...
     def zip(self, other: Flow[Any, Any]) -> Flow[Any, Any]:
@@ -123,7 +118,7 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
         """
         return ZipStep(self, require_flow("zip", "other", other))
 
-    def branch(self, mapping: Mapping[type[Any], Flow[Any, O2]]) -> Flow[I_contra, O2]:
+    def branch[O2](self, mapping: Mapping[type[Any], Flow[Any, O2]]) -> Flow[I_contra, O2]:
         """Continue with a flow that depends on the type of the output.
 
         Args:
@@ -138,7 +133,7 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
         """
         return BranchStep(self, _checked_cases(mapping))
 
-    def branch_on(
+    def branch_on[O2, O3](
         self,
         predicate: Callable[[O_co], bool | Awaitable[bool]],
         then: Flow[O_co, O2],
@@ -160,11 +155,11 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
         return BranchOnStep(self, predicate, then, otherwise)
 
     @overload
-    def recover(
+    def recover[O2](
         self, handler: Callable[[Exception], Awaitable[O2]]
     ) -> Flow[I_contra, O_co | O2]: ...
     @overload
-    def recover(self, handler: Callable[[Exception], O2]) -> Flow[I_contra, O_co | O2]: ...
+    def recover[O2](self, handler: Callable[[Exception], O2]) -> Flow[I_contra, O_co | O2]: ...
     def recover(self, handler: Callable[[Exception], Any]) -> Flow[Any, Any]:
         """Return another output if this flow fails.
 
@@ -176,7 +171,7 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
         """
         return RecoverStep(self, require_function("recover", "handler", handler, "another output"))
 
-    def recover_with(self, handler: Flow[Exception, O2]) -> Flow[I_contra, O_co | O2]:
+    def recover_with[O2](self, handler: Flow[Exception, O2]) -> Flow[I_contra, O_co | O2]:
         """Run another flow if this one fails.
 
         Args:
@@ -187,7 +182,7 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
         """
         return RecoverWithStep(self, require_flow("recover_with", "handler", handler))
 
-    def fallback_to(self, fallback: Flow[I_contra, O2]) -> Flow[I_contra, O_co | O2]:
+    def fallback_to[O2](self, fallback: Flow[I_contra, O2]) -> Flow[I_contra, O_co | O2]:
         """Run another flow with the same input if this one fails.
 
         Args:
@@ -345,7 +340,7 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
         return picture_of(self)
 
 
-AnyFlow: TypeAlias = Flow[Any, Any]
+type AnyFlow = Flow[Any, Any]
 """A flow with any input and output types."""
 
 
@@ -406,7 +401,7 @@ class AtLeastStep(Flow[Any, Any]):
     flows: tuple[Flow[Any, Any], ...]
 
 
-ConcurrentStep: TypeAlias = ZipAllStep | BroadcastStep | RaceStep | FirstSuccessStep | AtLeastStep
+ConcurrentStep: TypeAlias = ZipAllStep | BroadcastStep | RaceStep | FirstSuccessStep | AtLeastStep  # noqa: UP040
 """A step that runs several `flows` concurrently."""
 
 

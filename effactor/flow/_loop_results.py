@@ -1,7 +1,5 @@
 """`Continue` and `Done`: what the body of a flow's loop returns."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Generic, TypeVar, final
 
@@ -10,7 +8,7 @@ A_co = TypeVar("A_co", covariant=True)
 
 @final
 @dataclass(frozen=True)
-class Continue(Generic[A_co]):
+class Continue(Generic[A_co]):  # noqa: UP046
     """The result of a loop's body that starts the next round.
 
     Attributes:
@@ -22,7 +20,7 @@ class Continue(Generic[A_co]):
 
 @final
 @dataclass(frozen=True)
-class Done(Generic[A_co]):
+class Done(Generic[A_co]):  # noqa: UP046
     """The result of a loop's body that ends the loop.
 
     Attributes:

@@ -1,7 +1,5 @@
 """Draw a flow as a Mermaid flowchart."""
 
-from __future__ import annotations
-
 from itertools import count, pairwise
 from typing import Any, Final, NamedTuple
 

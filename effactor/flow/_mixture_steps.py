@@ -8,8 +8,6 @@ annotated with `Any`, so that `effactor.flow.check` accepts them next to any oth
 # pyright: reportUnknownMemberType=false, reportUnknownVariableType=false
 # pyright: reportUnknownArgumentType=false
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Any, Generic, final
 
@@ -18,7 +16,7 @@ from effactor._internal.typevars import T
 
 @final
 @dataclass(frozen=True)
-class LayerOutput(Generic[T]):
+class LayerOutput(Generic[T]):  # noqa: UP046
     """The output of an aggregator that has a directive for the next layer.
 
     Attributes:
@@ -32,7 +30,7 @@ class LayerOutput(Generic[T]):
 
 @final
 @dataclass(frozen=True)
-class Directed(Generic[T]):
+class Directed(Generic[T]):  # noqa: UP046
     """The input of proposers if the layer before returned a directive.
 
     Attributes:

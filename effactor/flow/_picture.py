@@ -1,7 +1,5 @@
 """Draw a flow in HTML, for notebooks: nested boxes from left to right, without a script."""
 
-from __future__ import annotations
-
 from effactor.flow._flow import AnyFlow
 from effactor.flow._shapes import (
     BoxShape,

@@ -4,10 +4,8 @@ Flows are series-parallel, so no layout algorithm is needed. The whole tree is b
 is drawn, because a later step, such as a timeout, puts a frame around the shapes before it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
-from typing import Final, Literal, NamedTuple, TypeAlias
+from typing import Final, Literal, NamedTuple
 
 import effactor.flow._flow as nodes
 from effactor.flow._flow import AnyFlow, is_flow
@@ -23,7 +21,7 @@ https://mermaid.js.org/config/schema-docs/config.html
 _MAX_DEPTH: Final = 10
 """How many levels of nested flows are drawn, such as loops inside loops."""
 
-Outline: TypeAlias = Literal["agent", "box", "fork", "point"]
+type Outline = Literal["agent", "box", "fork", "point"]
 
 
 # ---------------------------------------------------------------- the shapes in a flow's diagram
@@ -64,8 +62,8 @@ class FrameShape(NamedTuple):
     row: ShapeRow
 
 
-FlowShape: TypeAlias = BoxShape | ForkShape | SideShape | FrameShape
-ShapeRow: TypeAlias = list[FlowShape]
+type FlowShape = BoxShape | ForkShape | SideShape | FrameShape
+type ShapeRow = list[FlowShape]
 """A sequence of shapes, drawn from left to right."""
 
 

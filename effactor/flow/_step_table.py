@@ -4,8 +4,6 @@ Reading, writing, type checking and the schema all use it. Each node class regis
 `@step`, so a step's name, fields and description are defined in one place.
 """
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Callable
 from typing import (
@@ -13,17 +11,13 @@ from typing import (
     Final,
     Literal,
     NamedTuple,
-    TypeAlias,
-    TypeVar,
     dataclass_transform,
     get_type_hints,
 )
 
 from effactor.schedules._schedule import Schedule
 
-T = TypeVar("T")
-
-FieldKind: TypeAlias = Literal[
+type FieldKind = Literal[
     "flow", "flows", "function", "next", "cases", "count", "seconds", "schedule", "state"
 ]
 """The kind of value in a step's field. `next` is a flow or a function; `cases` maps types to flows.
@@ -76,7 +70,7 @@ def _fields_of(cls: type[Any]) -> dict[str, FieldKind]:
 
 
 @dataclass_transform(eq_default=False)
-def step(name: str, description: str) -> Callable[[type[T]], type[T]]:
+def step[T](name: str, description: str) -> Callable[[type[T]], type[T]]:
     """Return a decorator that makes a node class a dataclass and registers it in `STEPS`."""
 
     def enter(cls: type[T]) -> type[T]:

@@ -14,15 +14,13 @@ one queue: a single fork starts them, and the queue tracks when they have all fi
 # pyright: reportUnknownMemberType=false
 # pyright: reportUnknownVariableType=false
 
-from __future__ import annotations
-
 import inspect
 from collections.abc import Callable, Iterator, Sequence
 from copy import deepcopy
 from functools import partial
 from itertools import count
 from types import FunctionType
-from typing import Any, Final, NamedTuple, TypeAlias, TypeGuard
+from typing import Any, Final, NamedTuple, TypeGuard
 
 import effactor.flow._flow as nodes
 import effactor.programs._parallel as parallel
@@ -68,7 +66,7 @@ from effactor.programs._structure import (
 from effactor.programs._time_random_log import free_log
 from effactor.programs._used_iterators import IteratorsOfRetry, iterators_among
 
-FlowProgram: TypeAlias = Program[Any, Exception]
+type FlowProgram = Program[Any, Exception]
 """The program that runs a flow, or a part of a flow."""
 
 _MAX_NODES_FOR_A_NAME: Final = 100

@@ -5,8 +5,6 @@ on it. A *place* is a node's path in the serialized flow: `flow[2].guard[1]` is 
 the flow inside a `guard`.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple

@@ -11,7 +11,7 @@ O_co = TypeVar("O_co", covariant=True)
 
 
 @dataclass(frozen=True)
-class QuorumResult(Generic[O_co]):
+class QuorumResult(Generic[O_co]):  # noqa: UP046
     """The result of `at_least`: enough flows have succeeded.
 
     Attributes:

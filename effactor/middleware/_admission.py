@@ -4,8 +4,6 @@
 It stores the time at which the bucket will be full again.
 """
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections import OrderedDict

@@ -1,14 +1,11 @@
 """Tells a copy of a message from another request, and marks the drops that no retry can change."""
 
-from __future__ import annotations
-
 import hashlib
 import pickle
 from dataclasses import fields, is_dataclass
 from io import BytesIO
 from types import FunctionType
 from typing import (
-    TYPE_CHECKING,
     Any,
     Final,
     Literal,
@@ -23,12 +20,10 @@ from typing import (
 from effactor._internal.quoting import class_of
 from effactor._internal.sizes import why_too_large
 from effactor._internal.type_aliases import origin_of, unaliased
+from effactor.actors._envelope import MiddlewareContext
 from effactor.actors._errors import MessageDropped
 from effactor.actors._message import reply_type_of
 from effactor.programs._type_hints import fits
-
-if TYPE_CHECKING:
-    from effactor.actors._envelope import MiddlewareContext
 
 FinalDrop = Literal["was_handled", "bad_key"]
 

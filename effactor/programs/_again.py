@@ -1,7 +1,5 @@
 """`Again`: continue-as-new, and the loop that runs the next program after each `Again`."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from functools import partial
 from typing import Any, final

@@ -12,14 +12,10 @@ customer. The rules are the same in every interpreter:
   matcher such as `mock.ANY`. The source cannot tell what `left == wanted` compares.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Final
+from types import FrameType
+from typing import Final
 
 from effactor._steps.running_calls import current_call
-
-if TYPE_CHECKING:
-    from types import FrameType
 
 _INTERPRETERS: Final = "effactor_interpreters."
 _EFFACTOR_PACKAGES: Final = ("effactor.", _INTERPRETERS)

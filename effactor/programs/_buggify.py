@@ -1,7 +1,5 @@
 """`buggify`: rare but valid behavior in simulations. It follows the BUGGIFY of FoundationDB."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextvars import ContextVar
 

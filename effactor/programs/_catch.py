@@ -1,32 +1,28 @@
 """`catch`: recover from failures of the given classes."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
-from typing import Any, Generic, TypeVar, overload
+from typing import Any, Generic, overload
 
 import effactor.programs._structure as structure
 from effactor._internal.quoting import quoted
 from effactor._internal.type_aliases import unaliased
-from effactor._internal.typevars import E2, E3, E4, E5, F2, A, B, E, F
+from effactor._internal.typevars import E2, F2, B, E
 from effactor.programs._program import Catch, Program
-
-E6 = TypeVar("E6")
-E7 = TypeVar("E7")
-E8 = TypeVar("E8")
 
 
 @structure.slotted
-class Recovering(Generic[E, B, E2, F2]):
+class Recovering(Generic[E, B, E2, F2]):  # noqa: UP046
     """The callable that `catch(Error)(handler)` returns. It takes the program."""
 
     classes: tuple[type[Any], ...]
     handler: Callable[[E], Program[B, E2, F2]]
 
     @overload
-    def __call__(self, program: Program[A, E, F]) -> Program[A | B, E2, F | F2]: ...
+    def __call__[A, F](self, program: Program[A, E, F]) -> Program[A | B, E2, F | F2]: ...
     @overload
-    def __call__(self, program: Program[A, E | E3, F]) -> Program[A | B, E2 | E3, F | F2]: ...
+    def __call__[A, E3, F](
+        self, program: Program[A, E | E3, F]
+    ) -> Program[A | B, E2 | E3, F | F2]: ...
     def __call__(self, program: Program[Any, Any, Any]) -> Program[Any, Any, Any]:
         """Return *program* with the failure handler attached."""
         source = structure.require_program("catch", "program", program)
@@ -34,12 +30,14 @@ class Recovering(Generic[E, B, E2, F2]):
 
 
 @structure.slotted
-class Catching(Generic[E]):
+class Catching[E]:
     """The callable that `catch(Error)` returns. It takes the handler."""
 
     _classes: tuple[type[E], ...]
 
-    def __call__(self, handler: Callable[[E], Program[B, E2, F2]]) -> Recovering[E, B, E2, F2]:
+    def __call__[B, E2, F2](
+        self, handler: Callable[[E], Program[B, E2, F2]]
+    ) -> Recovering[E, B, E2, F2]:
         """Return a function that wraps a program, so that *handler* recovers from its failures."""
         structure.require_function("catch", "handler", handler, "a program")
         return Recovering(self._classes, handler)
@@ -52,7 +50,7 @@ class Catching(Generic[E]):
 # https://github.com/python/mypy/issues/12056
 # pyright: reportInvalidTypeVarUse=false
 @overload
-def catch(
+def catch[E, E2, E3, E4, E5, E6, E7, E8](
     a: type[E],
     b: type[E2] = ...,
     c: type[E3] = ...,
@@ -64,7 +62,7 @@ def catch(
     /,
 ) -> Catching[E | E2 | E3 | E4 | E5 | E6 | E7 | E8]: ...
 @overload
-def catch(*errors: type[E]) -> Catching[E]: ...
+def catch[E](*errors: type[E]) -> Catching[E]: ...
 def catch(*errors: type[Any]) -> Catching[Any]:
     """Recover from failures of the given classes: `catch(E1, E2)(handler)(program)`.
 

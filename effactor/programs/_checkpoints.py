@@ -6,25 +6,19 @@ is stored.
 because its checkpoints differ.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from inspect import isawaitable
-from typing import TYPE_CHECKING, Any, NamedTuple, ParamSpec, overload
+from typing import TYPE_CHECKING, Any, NamedTuple, overload
 
 from effactor._internal.arguments import check_callable, check_type
 from effactor._internal.quoting import quoted
-from effactor._internal.typevars import A
-from effactor._steps.checkpoints import CheckpointId
+from effactor._steps.checkpoints import CheckpointId, CheckpointRecords, RepetitionCheck
 from effactor._steps.scopes import PROGRAM_BODY, current_scope
 from effactor.programs._exits import Died, Succeeded
 from effactor.programs._structure import is_program
 
 if TYPE_CHECKING:
-    from effactor._steps.checkpoints import CheckpointRecords, RepetitionCheck
     from effactor._steps.scopes import KeyScope
-
-P = ParamSpec("P")
 
 
 class _CheckpointCall(NamedTuple):
@@ -53,11 +47,11 @@ class _CheckpointCall(NamedTuple):
 
 
 @overload
-async def checkpoint(
+async def checkpoint[**P, A](
     name: str, function: Callable[P, Awaitable[A]], /, *args: P.args, **kwargs: P.kwargs
 ) -> A: ...
 @overload
-async def checkpoint(
+async def checkpoint[**P, A](
     name: str, function: Callable[P, A], /, *args: P.args, **kwargs: P.kwargs
 ) -> A: ...
 async def checkpoint(name: str, function: Callable[..., Any], /, *args: Any, **kwargs: Any) -> Any:

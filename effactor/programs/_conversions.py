@@ -10,15 +10,12 @@ a `Result`::
 with `result_to_maybe` of `returns.converters`.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any, overload
 
 from returns.maybe import Maybe, Some
 
 from effactor._internal.arguments import check_data
 from effactor._internal.lazy import lazy_module
-from effactor._internal.typevars import A, E
 from effactor.programs._program import Fail, Program, Pure, from_result
 
 if TYPE_CHECKING:
@@ -28,10 +25,10 @@ else:
 
 
 @overload
-def from_maybe(maybe: Maybe[A]) -> Program[A, None]: ...
+def from_maybe[A](maybe: Maybe[A]) -> Program[A, None]: ...
 @overload
-def from_maybe(maybe: Maybe[A], error: E) -> Program[A, E]: ...
-def from_maybe(maybe: Maybe[A], error: object = None) -> Program[A, Any]:
+def from_maybe[A, E](maybe: Maybe[A], error: E) -> Program[A, E]: ...
+def from_maybe[A](maybe: Maybe[A], error: object = None) -> Program[A, Any]:
     """Convert a `Maybe` of `returns` to a program.
 
     `Nothing` becomes the failure *error*, by default None.
@@ -49,7 +46,7 @@ def from_maybe(maybe: Maybe[A], error: object = None) -> Program[A, Any]:
     return Fail(error)
 
 
-def from_io_result(io_result: returns_io.IOResult[A, E]) -> Program[A, E]:
+def from_io_result[A, E](io_result: returns_io.IOResult[A, E]) -> Program[A, E]:
     """Convert an `IOResult` of `returns` to a program.
 
     An `IOResult` holds the result of I/O that has already happened. So the program returns this

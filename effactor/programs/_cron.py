@@ -1,7 +1,5 @@
 """`free_cron`: sleep until the next time of a cron expression."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, tzinfo
 from typing import Final, NamedTuple, cast
 

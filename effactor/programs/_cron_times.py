@@ -13,8 +13,6 @@ hours, so it misses a time after the clock has moved by half an hour. We can do 
 fixed: https://github.com/cuu508/cronsim/blob/2.9/cronsim/cronsim.py
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from datetime import UTC, datetime, timedelta, timezone, tzinfo

@@ -3,8 +3,6 @@
 The state that these functions read is in `effactor._steps`.
 """
 
-from __future__ import annotations
-
 import os
 import threading
 

@@ -4,35 +4,30 @@ A do-block is stored as its function and arguments, and the generator is created
 do-block can run many times, and can be compared and pickled.
 """
 
-from __future__ import annotations
-
 import functools
 import inspect
 import sys
 from collections import defaultdict
 from collections.abc import Callable, Generator
-from typing import TYPE_CHECKING, Any, Never, ParamSpec, TypeAliasType, TypeVar, cast, override
+from types import ModuleType
+from typing import Any, Never, TypeAliasType, TypeVar, cast, override
 
 from effactor._internal.applications import add_application
 from effactor._internal.quoting import quoted
-from effactor._internal.typevars import A1, A, E, F
+from effactor._internal.typevars import A1
 from effactor.programs._forgotten import refuse_forgotten_steps
 from effactor.programs._program import Block, Program, Step
 from effactor.programs._used_iterators import IteratorUse, is_used_up_by_a_run, iterators_among
 
-if TYPE_CHECKING:
-    from types import ModuleType
-
 E1 = TypeVar("E1", default=Never)
 F1 = TypeVar("F1", default=Never)
-P = ParamSpec("P")
 
 # `TypeAliasType` lets us put the result type first, as in `Do[A, E, F]`. A plain alias would take
 # its parameters in order of appearance, with the error type first.
 Do = TypeAliasType("Do", Generator[Step[E1, F1], Any, A1], type_params=(A1, E1, F1))
 
 
-def program(function: Callable[P, Do[A, E, F]]) -> Callable[P, Program[A, E, F]]:
+def program[**P, A, E, F](function: Callable[P, Do[A, E, F]]) -> Callable[P, Program[A, E, F]]:
     """Decorate a generator function so that it returns a `Program`.
 
     The body runs when the program runs, not when the function is called. In the body, `result =

@@ -4,8 +4,6 @@ An effect declares the type of its result: performing a `class Sql(Effect[list[s
 list of strings. The third type parameter of `Program` lists the effects that still need a handler.
 """
 
-from __future__ import annotations
-
 import inspect
 from collections.abc import Callable
 from typing import Any, Generic, Never, Protocol, Self, TypeIs, TypeVar, overload
@@ -13,7 +11,7 @@ from typing import Any, Generic, Never, Protocol, Self, TypeIs, TypeVar, overloa
 import effactor.programs._structure as structure
 from effactor._internal.quoting import outlined, quoted
 from effactor._internal.type_aliases import unaliased
-from effactor._internal.typevars import E1, E2, E3, E4, E5, F1, F2, F3, F4, F5, A, E, E_co, F, R
+from effactor._internal.typevars import E_co, F, R
 from effactor.programs._operation import Operation
 from effactor.programs._program import Handle, Program
 
@@ -23,7 +21,7 @@ F_contra = TypeVar("F_contra", contravariant=True)
 G_co = TypeVar("G_co", covariant=True, default=Never)
 
 
-class Effect(Generic[R]):
+class Effect(Generic[R]):  # noqa: UP046
     """Base class of user-defined effects. `R` is the type of the result."""
 
     __slots__ = ()
@@ -42,16 +40,16 @@ class Effect(Generic[R]):
         return f"no handler for {outlined(self)}: wrap the program in handle({name})(function)"
 
 
-class Performable(Protocol[F_co, R_co]):
+class Performable[F, R](Protocol):
     """Lets type checkers infer an effect's class and result type in `perform`."""
 
-    def __effect__(self) -> tuple[F_co, R_co]: ...
+    def __effect__(self) -> tuple[F, R]: ...
 
 
-class Answerable(Protocol[F_co, R]):
+class Answerable[F, R](Protocol):
     """Lets type checkers require that a handler returns exactly its effect's result type."""
 
-    def __effect__(self) -> tuple[F_co, R]: ...
+    def __effect__(self) -> tuple[F, R]: ...
 
     def __answer__(self, answer: R) -> None: ...
 
@@ -64,9 +62,9 @@ class Perform(Program[R_co, Never, F_co]):
 
 
 @overload
-def perform(effect: Operation[R, E]) -> Program[R, E]: ...  # type: ignore[overload-overlap]  # pyright: ignore[reportOverlappingOverload]
+def perform[R, E](effect: Operation[R, E]) -> Program[R, E]: ...  # type: ignore[overload-overlap]  # pyright: ignore[reportOverlappingOverload]
 @overload
-def perform(effect: Performable[F, R]) -> Program[R, Never, F]: ...
+def perform[F, R](effect: Performable[F, R]) -> Program[R, Never, F]: ...
 def perform(effect: object) -> Program[Any, Any, Any]:
     """Perform one of your own effects, or an operation.
 
@@ -109,17 +107,17 @@ class PartialHandler(structure.FunctionValue):
         raise NotImplementedError
 
 
-class HandlerEntry(Protocol[F_co, E_co, G_co]):
+class HandlerEntry[F, E = Never, G = Never](Protocol):
     """The parameter type of `handle` when it is called with six or more handlers.
 
     It is covariant in the effects, so that type checkers infer the union of all handled effects.
     """
 
-    def __handling__(self) -> tuple[F_co, E_co, G_co]: ...
+    def __handling__(self) -> tuple[F, E, G]: ...
 
 
 @structure.slotted
-class Handling(structure.FunctionValue, Generic[F_contra, E_co, G_co]):
+class Handling(structure.FunctionValue, Generic[F_contra, E_co, G_co]):  # noqa: UP046
     """A handler of the effects `F`. Call it with a program to install it.
 
     Programs of the handler may fail with `E` and perform effects `G`. `handle`, `on` and `provide`
@@ -133,9 +131,9 @@ class Handling(structure.FunctionValue, Generic[F_contra, E_co, G_co]):
         raise NotImplementedError
 
     @overload
-    def __call__(self, program: Program[A, E, F_contra]) -> Program[A, E | E_co, G_co]: ...
+    def __call__[A, E](self, program: Program[A, E, F_contra]) -> Program[A, E | E_co, G_co]: ...
     @overload
-    def __call__(
+    def __call__[A, E, F3](
         self, program: Program[A, E, F_contra | F3]
     ) -> Program[A, E | E_co, G_co | F3]: ...
     def __call__(self, program: Program[Any, Any, Any]) -> Program[Any, Any, Any]:
@@ -151,7 +149,7 @@ class Handling(structure.FunctionValue, Generic[F_contra, E_co, G_co]):
 
 
 @structure.slotted
-class HandlerBuilder(Generic[F, R]):
+class HandlerBuilder(Generic[F, R]):  # noqa: UP046
     """The callable that `handle(Effect)` and `on(Effect)` return. It takes the handler function."""
 
     _where: str
@@ -160,7 +158,7 @@ class HandlerBuilder(Generic[F, R]):
     # These overloads overlap, because the result type `R` could itself be a program. Type checkers
     # use the first match.
     @overload
-    def __call__(  # type: ignore[overload-overlap]
+    def __call__[E2, F2](  # type: ignore[overload-overlap]
         self, function: Callable[[F], Program[R, E2, F2]]
     ) -> Handling[F, E2, F2]: ...
     @overload
@@ -224,7 +222,7 @@ def effect_class(where: str, effect: object) -> type[Any]:
     return effect
 
 
-def on(effect: type[Answerable[F, R]]) -> HandlerBuilder[F, R]:
+def on[F, R](effect: type[Answerable[F, R]]) -> HandlerBuilder[F, R]:
     """Create a handler for `handle`, as in `handle(on(Sql)(f), ...)(program)`.
 
     Args:
@@ -238,14 +236,6 @@ def on(effect: type[Answerable[F, R]]) -> HandlerBuilder[F, R]:
         TypeError: If *effect* is not a class of effects or operations.
     """
     return HandlerBuilder("on", effect_class("on", effect))
-
-
-G = TypeVar("G")
-G1 = TypeVar("G1")
-G2 = TypeVar("G2")
-G3 = TypeVar("G3")
-G4 = TypeVar("G4")
-G5 = TypeVar("G5")
 
 
 # For two to five handlers, `handle` has four overloads each: with and without failures, and with
@@ -263,11 +253,11 @@ G5 = TypeVar("G5")
 # through them, even if the result is annotated with further effects.
 # pyright: reportInvalidTypeVarUse=false
 @overload
-def handle(effect: type[Answerable[F, R]], /) -> HandlerBuilder[F, R]: ...
+def handle[F, R](effect: type[Answerable[F, R]], /) -> HandlerBuilder[F, R]: ...
 @overload
-def handle(entry: Handling[F1, E1, G1], /) -> Handling[F1, E1, G1]: ...
+def handle[F1, E1, G1](entry: Handling[F1, E1, G1], /) -> Handling[F1, E1, G1]: ...
 @overload
-def handle(
+def handle[F1, F2, F3, F4, F5](
     a: Handling[F1],
     b: Handling[F2],
     c: Handling[F3] = ...,
@@ -276,7 +266,7 @@ def handle(
     /,
 ) -> Handling[F1 | F2 | F3 | F4 | F5]: ...
 @overload
-def handle(  # type: ignore[overload-overlap]
+def handle[F1, E1, F2, E2, F3, E3, F4, E4, F5, E5](  # type: ignore[overload-overlap]
     a: Handling[F1, E1],
     b: Handling[F2, E2],
     c: Handling[F3, E3] = ...,
@@ -285,7 +275,7 @@ def handle(  # type: ignore[overload-overlap]
     /,
 ) -> Handling[F1 | F2 | F3 | F4 | F5, E1 | E2 | E3 | E4 | E5]: ...
 @overload
-def handle(
+def handle[F1, G1, F2, G2, F3, G3, F4, G4, F5, G5](
     a: Handling[F1, Never, G1],
     b: Handling[F2, Never, G2],
     c: Handling[F3, Never, G3] = ...,
@@ -294,7 +284,7 @@ def handle(
     /,
 ) -> Handling[F1 | F2 | F3 | F4 | F5, Never, G1 | G2 | G3 | G4 | G5]: ...
 @overload
-def handle(
+def handle[F1, E1, G1, F2, E2, G2, F3, E3, G3, F4, E4, G4, F5, E5, G5](
     a: Handling[F1, E1, G1],
     b: Handling[F2, E2, G2],
     c: Handling[F3, E3, G3] = ...,
@@ -303,11 +293,11 @@ def handle(
     /,
 ) -> Handling[F1 | F2 | F3 | F4 | F5, E1 | E2 | E3 | E4 | E5, G1 | G2 | G3 | G4 | G5]: ...
 @overload
-def handle(
+def handle[F, E, G](
     a: HandlerEntry[F, E, G], b: HandlerEntry[F, E, G], /, *entries: HandlerEntry[F, E, G]
 ) -> Handling[F, E, G]: ...
 @overload
-def handle(
+def handle[E, G](
     a: Handling[Any, E, G], b: Handling[Any, E, G], /, *entries: Handling[Any, E, G]
 ) -> Handling[Any, E, G]: ...
 def handle(*entries: Any) -> Any:

@@ -2,8 +2,6 @@
 
 # ruff: noqa: A002 - `id` is the name of the option that starts a run
 
-from __future__ import annotations
-
 from typing import Any, Generic, Self, TypeVar, cast, override
 
 from effactor._internal.errors import EffactorError, join_truncated
@@ -61,7 +59,7 @@ class Timeout(EffactorError, TimeoutError):
         return f"{self.program} did not end within {self.seconds:g} s"
 
 
-class BranchesFailed(EffactorError, ExceptionGroup[Exception], Generic[E_co]):
+class BranchesFailed(EffactorError, ExceptionGroup[Exception], Generic[E_co]):  # noqa: UP046
     """Too many concurrent programs failed. It is an exception group of their failures.
 
     In the group, a failure that is not an exception is wrapped in `Failed`, so that `except*`

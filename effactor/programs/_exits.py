@@ -4,8 +4,6 @@ The model is `Exit` of ZIO and Effect. Only failures are in the type of the prog
 check that a `match` on an `Exit` is complete.
 """
 
-from __future__ import annotations
-
 from abc import ABCMeta
 from dataclasses import dataclass
 from typing import Generic, Never, TypeAliasType, TypeVar
@@ -28,7 +26,7 @@ class _NoTruthValue:
 
 
 @dataclass(frozen=True)
-class Succeeded(_NoTruthValue, Generic[A_co]):
+class Succeeded(_NoTruthValue, Generic[A_co]):  # noqa: UP046
     """The program returned a result.
 
     Attributes:
@@ -39,7 +37,7 @@ class Succeeded(_NoTruthValue, Generic[A_co]):
 
 
 @dataclass(frozen=True)
-class FailedWith(_NoTruthValue, Generic[E_co]):
+class FailedWith(_NoTruthValue, Generic[E_co]):  # noqa: UP046
     """The program failed with an error that its type declares.
 
     Attributes:
@@ -73,4 +71,4 @@ class Cancellation(BaseException, metaclass=ABCMeta):
     """
 
 
-Exit = TypeAliasType("Exit", Succeeded[A] | FailedWith[E] | Died | Interrupted, type_params=(A, E))
+Exit = TypeAliasType("Exit", Succeeded[A] | FailedWith[E] | Died | Interrupted, type_params=(A, E))  # noqa: UP040

@@ -14,19 +14,18 @@ Invariants:
 * A refused function is refused again each time it is defined.
 """
 
-from __future__ import annotations
-
 import ast
 import builtins
 import re
 from annotationlib import Format
 from collections import deque
+from collections.abc import Iterator
 from enum import EnumType
 from functools import cache, cached_property
 from inspect import CO_GENERATOR, getattr_static
 from os.path import basename
 from types import CodeType, FunctionType, ModuleType, SimpleNamespace
-from typing import TYPE_CHECKING, Any, Final, final, get_origin, get_type_hints
+from typing import Any, Final, final, get_origin, get_type_hints
 
 from effactor._internal.lazy_annotations import annotations_of
 from effactor._internal.module_names import is_effactor_module
@@ -35,9 +34,6 @@ from effactor._internal.reader.bytecode import has_instruction
 from effactor._internal.reader.functions import UNKNOWN, Function, attribute_of, users_function
 from effactor.programs._program import Program
 from effactor.programs._structure import is_program_function
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
 
 _METHODS_OF_REFS: Final = frozenset({"free_ask", "free_tell", "free_stop", "free_join"})
 _BLOCKS: Final = ("body", "orelse", "handlers", "finalbody", "cases")

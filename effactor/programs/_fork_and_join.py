@@ -3,8 +3,6 @@
 A fork runs in the background, within the scope of the program that started it.
 """
 
-from __future__ import annotations
-
 from typing import Any, Generic, Never, final, override
 
 import effactor.programs._structure as structure
@@ -16,7 +14,7 @@ from effactor.programs._program import Program
 
 @final
 @structure.slotted
-class Fiber(Generic[A_co, E_co]):
+class Fiber(Generic[A_co, E_co]):  # noqa: UP046
     """A fork, running or ended. `program.fork()` returns it.
 
     Attributes:

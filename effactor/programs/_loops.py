@@ -9,13 +9,12 @@ because it may then read another value than the one that we see.
 Invariant: we run no code of the user, not even a property.
 """
 
-from __future__ import annotations
-
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from functools import lru_cache, partial
 from itertools import pairwise
-from types import FunctionType, MemberDescriptorType, MethodType
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from types import CodeType, FunctionType, MemberDescriptorType, MethodType
+from typing import Any, Final, NamedTuple
 
 from effactor._internal.lazy_imports import resolving
 from effactor._internal.reader.bytecode import (
@@ -26,10 +25,6 @@ from effactor._internal.reader.bytecode import (
 )
 from effactor._internal.reader.functions import UNKNOWN, Function, attribute_of
 from effactor.programs._structure import function_behind
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
-    from types import CodeType
 
 _LOOPS: Final = frozenset({"GET_ITER", "GET_AITER"})
 # These read all of their first argument. `zip` and `islice` may take only a few items.

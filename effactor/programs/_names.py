@@ -3,8 +3,6 @@
 `import effactor` does not load this module, because `uuid` takes milliseconds to import.
 """
 
-from __future__ import annotations
-
 import functools
 from datetime import datetime
 from typing import Final, cast

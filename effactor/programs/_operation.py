@@ -1,7 +1,5 @@
 """`Operation`, the base class of all operations."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any, Self, TypeVar
 
 import effactor.programs._structure as structure

@@ -5,8 +5,6 @@ combinator ends early, it interrupts its other branches immediately, and waits f
 it returns. This is structured concurrency, as in Trio's nurseries and ZIO's parallel operators.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from typing import Any, Generic, Literal, Never, final, get_args, overload, override
@@ -14,7 +12,7 @@ from typing import Any, Generic, Literal, Never, final, get_args, overload, over
 import effactor.programs._structure as structure
 from effactor._internal.arguments import check_choice, count
 from effactor._internal.quoting import outlined
-from effactor._internal.typevars import A, A_co, B, E, E_co, F, F_co
+from effactor._internal.typevars import A_co, E_co, F_co
 from effactor.programs._exits import Exit
 from effactor.programs._operation import InternalOperation
 from effactor.programs._program import AnyProgram, Program
@@ -24,7 +22,7 @@ _MODES = get_args(Mode)
 
 
 @dataclass(frozen=True)
-class Quorum(Generic[A_co, E_co]):
+class Quorum(Generic[A_co, E_co]):  # noqa: UP046
     """The result of `at_least`: enough programs have succeeded.
 
     Attributes:
@@ -126,14 +124,14 @@ def check_concurrency(where: str, concurrency: object) -> None:
 
 
 @overload
-def gather(
+def gather[A, E, F](
     programs: Iterable[Program[A, E, F]],
     concurrency: int | None = None,
     *,
     mode: Literal["fail_fast"] = "fail_fast",
 ) -> Program[list[A], E, F]: ...
 @overload
-def gather(
+def gather[A, E, F](
     programs: Iterable[Program[A, E, F]],
     concurrency: int | None = None,
     *,
@@ -168,7 +166,7 @@ def gather(
 
 
 @overload
-def traverse(
+def traverse[A, B, E, F](
     items: Iterable[A],
     function: Callable[[A], Program[B, E, F]],
     concurrency: int | None = None,
@@ -176,7 +174,7 @@ def traverse(
     mode: Literal["fail_fast"] = "fail_fast",
 ) -> Program[list[B], E, F]: ...
 @overload
-def traverse(
+def traverse[A, B, E, F](
     items: Iterable[A],
     function: Callable[[A], Program[B, E, F]],
     concurrency: int | None = None,

@@ -1,7 +1,5 @@
 """`free_patched`: choose between old and new code in a durable run."""
 
-from __future__ import annotations
-
 from typing import final, override
 
 import effactor.programs._structure as structure

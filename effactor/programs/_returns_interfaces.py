@@ -10,21 +10,17 @@ so they do not need the mypy plugin of `returns`. But only mypy with that plugin
 result of applying `flow` or `pointfree` to a program.
 """
 
-from __future__ import annotations
-
+from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, Generic
 
 from returns.interfaces.specific.result import ResultLikeN
 from returns.primitives.hkt import SupportsKindN
+from returns.result import Result
 
 import effactor.programs._structure as structure
-from effactor._internal.typevars import A, A_co, E, E_co, F_co
+from effactor._internal.typevars import A_co, E_co, F_co
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from returns.result import Result
-
     from effactor.programs._program import Program
 
 
@@ -36,7 +32,7 @@ if TYPE_CHECKING:
 class ResultLikeProgram(  # type: ignore[type-var]
     SupportsKindN["Program[Any, Any, Any]", A_co, E_co, F_co],
     ResultLikeN[A_co, E_co, F_co],  # pyright: ignore[reportInvalidTypeArguments]
-    Generic[A_co, E_co, F_co],
+    Generic[A_co, E_co, F_co],  # noqa: UP046
 ):
     """The base class through which `Program` implements the interfaces of the `returns` library.
 
@@ -86,6 +82,6 @@ def refuse_collect_all(recovery: object) -> None:
         )
 
 
-def swapped(result: Result[A, E]) -> Result[E, A]:
+def swapped[A, E](result: Result[A, E]) -> Result[E, A]:
     """Exchange the value and the error of a `Result`."""
     return result.swap()

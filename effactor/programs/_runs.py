@@ -1,14 +1,12 @@
 """Operations that start other runs and report progress, such as `free_run_child`."""
 
-from __future__ import annotations
-
 from typing import Any, Final, Never, final, overload, override
 
 import effactor.programs._structure as structure
 from effactor._internal.arguments import check_type
 from effactor._internal.input_limits import USE_A_HASH, check_key, check_name
 from effactor._internal.quoting import outlined, quoted, quoted_name
-from effactor._internal.typevars import A, E, E_co, F
+from effactor._internal.typevars import E_co
 from effactor.programs._again import Again
 from effactor.programs._operation import Operation, R_co
 from effactor.programs._program import Block, Program
@@ -70,9 +68,11 @@ class ReportProgress(Operation[None]):
 # A program that returns `Again` continues as another program. If `Again` is its only result type,
 # we cannot know the final result's type, so this overload uses `Any`.
 @overload
-def free_run_child(call: Program[Again, E, F], *, id: str | None = None) -> Program[Any, E, F]: ...
+def free_run_child[E, F](
+    call: Program[Again, E, F], *, id: str | None = None
+) -> Program[Any, E, F]: ...
 @overload
-def free_run_child(
+def free_run_child[A, E, F](
     call: Program[A | Again, E, F], *, id: str | None = None
 ) -> Program[A, E, F]: ...
 def free_run_child(
@@ -109,7 +109,7 @@ def free_run_child(
     return RunChild(_require_call("free_run_child", call), _optional_id("free_run_child", id))
 
 
-def free_start(call: Program[Any, Any, F], *, id: str | None = None) -> Program[str, Never, F]:  # noqa: A002
+def free_start[F](call: Program[Any, Any, F], *, id: str | None = None) -> Program[str, Never, F]:  # noqa: A002
     """Start an independent run without waiting for it, unless a run with this id exists.
 
     A durable run starts a durable run, which outlives it. In memory, the new run is one of

@@ -5,28 +5,22 @@ So the type of a program lists the services that it needs, and running it withou
 type error.
 """
 
-from __future__ import annotations
-
 import inspect
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Generic, Never, Protocol, TypeIs, TypeVar, overload, override
+from typing import Any, Generic, Never, Protocol, TypeIs, TypeVar, overload, override
 
 import effactor.programs._structure as structure
 from effactor._internal.arguments import check_type
 from effactor._internal.quoting import outlined
 from effactor._internal.type_aliases import unaliased
 from effactor.programs._effects import Effect, Handling, PartialHandler, Perform
+from effactor.programs._program import Program
 
-if TYPE_CHECKING:
-    from effactor.programs._program import Program
-
-S = TypeVar("S")
-S_co = TypeVar("S_co", covariant=True)
 S_contra = TypeVar("S_contra", contravariant=True)
 
 
 @dataclass(unsafe_hash=True, repr=False)
-class Needs(Effect[Any], Generic[S_contra]):
+class Needs(Effect[Any], Generic[S_contra]):  # noqa: UP046
     """The effect of a program that needs a service of class `S`.
 
     An instance of a subclass, such as Postgres, can provide a `Database`. So type checkers accept
@@ -52,10 +46,10 @@ class Needs(Effect[Any], Generic[S_contra]):
         return f"no implementation of {name}: wrap the program in provide({name}, implementation)"
 
 
-class AbstractClass(Protocol[S_co]):
+class AbstractClass[S2](Protocol):
     """The type of an abstract class or a protocol, for which mypy does not accept `type[S]`."""
 
-    def __call__(self, *args: Any, **kwargs: Any) -> S_co:
+    def __call__(self, *args: Any, **kwargs: Any) -> S2:
         """Let type checkers infer the type of the class's instances."""
         ...
 
@@ -133,9 +127,9 @@ def is_service_request(value: object) -> TypeIs[Needs[Any]]:
 # when mypy lifts that restriction:
 # https://github.com/python/mypy/issues/4717
 @overload
-def service(service: type[S], /) -> Program[S, Never, Needs[S]]: ...
+def service[S](service: type[S], /) -> Program[S, Never, Needs[S]]: ...
 @overload
-def service(service: AbstractClass[S], /) -> Program[S, Never, Needs[S]]: ...
+def service[S](service: AbstractClass[S], /) -> Program[S, Never, Needs[S]]: ...
 def service(service: Any, /) -> Any:
     """Request a service, an object that the program needs. `provide` provides it.
 
@@ -153,11 +147,11 @@ def service(service: Any, /) -> Any:
 
 
 @overload
-def provide(implementation: S, /) -> Handling[Needs[S]]: ...
+def provide[S](implementation: S, /) -> Handling[Needs[S]]: ...
 @overload
-def provide(service: type[S], implementation: S, /) -> Handling[Needs[S]]: ...
+def provide[S](service: type[S], implementation: S, /) -> Handling[Needs[S]]: ...
 @overload
-def provide(service: AbstractClass[S], implementation: S, /) -> Handling[Needs[S]]: ...
+def provide[S](service: AbstractClass[S], implementation: S, /) -> Handling[Needs[S]]: ...
 def provide(*given: Any) -> Any:
     """Provide a service: `provide(database)(program)`.
 

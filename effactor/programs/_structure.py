@@ -22,13 +22,12 @@ Rejected:
 * Importing `Program`. It needs this module to be defined, so it registers itself here.
 """
 
-from __future__ import annotations
-
 import functools
 import inspect
 import re
 import sys
 from annotationlib import Format, get_annotations
+from collections.abc import Callable, Iterator
 from contextvars import ContextVar
 from types import CodeType, CoroutineType, FunctionType, MethodType
 from typing import (
@@ -37,7 +36,6 @@ from typing import (
     Final,
     TypeGuard,
     TypeIs,
-    TypeVar,
     cast,
     dataclass_transform,
     override,
@@ -50,11 +48,8 @@ from effactor._internal.quoting import outlined, quoted
 from effactor._internal.type_aliases import unaliased
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-
     from effactor.programs._program import Program
 
-P = TypeVar("P", bound="type[Any]")
 
 # A repr shows at most this many levels and nodes. The rest becomes "...".
 _REPR_DEPTH = 6
@@ -76,7 +71,7 @@ def register_program_class(cls: type[Any]) -> None:
 
 
 @dataclass_transform(eq_default=False)
-def slotted(cls: P) -> P:
+def slotted[P: type[Any]](cls: P) -> P:
     """Generate `__slots__` and `__init__` from a class's annotations, like a minimal dataclass.
 
     Inherited fields come first in `__init__`.

@@ -1,7 +1,5 @@
 """Operations for time, random numbers, UUIDs and logs."""
 
-from __future__ import annotations
-
 from datetime import datetime
 from typing import TYPE_CHECKING, Literal, final, get_args, override
 

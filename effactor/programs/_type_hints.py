@@ -1,11 +1,9 @@
 """Read types out of annotations, and compare them."""
 
-from __future__ import annotations
-
 import types
 import typing
 from collections.abc import Awaitable, Coroutine, Generator
-from typing import Any, Final, TypeAlias, is_protocol
+from typing import Any, Final, is_protocol
 
 from typing_extensions import is_typeddict
 
@@ -13,7 +11,7 @@ from effactor._internal.module_names import with_public_modules
 from effactor._internal.type_aliases import Annotation, origin_of, substitute, unaliased
 from effactor.programs._program import Program
 
-_Comparisons: TypeAlias = tuple[tuple[Annotation, Annotation], ...]
+type _Comparisons = tuple[tuple[Annotation, Annotation], ...]
 
 _UNIONS: Final = (typing.Union, types.UnionType)
 # The other types that each numeric type accepts, following PEP 484. For example, an `int` is

@@ -16,11 +16,10 @@ Rejected: keeping the items for the next run, which would hold a whole file in m
 the arguments of a step outside of a `retry`, because `repeat` may read one batch after the other.
 """
 
-from __future__ import annotations
-
 import itertools
 import operator
 import os
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from functools import lru_cache
 from inspect import (
@@ -34,13 +33,10 @@ from inspect import (
 from io import BytesIO, IOBase, StringIO
 from tempfile import _TemporaryFileWrapper
 from types import AsyncGeneratorType, FunctionType, GeneratorType
-from typing import TYPE_CHECKING, Any, Final, cast, final
+from typing import Any, Final, cast, final
 from weakref import WeakKeyDictionary
 
 from effactor.programs._structure import function_behind
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
 
 _METHODS_OF_GENERATORS: Final = frozenset({"send", "throw", "close", "asend", "athrow", "aclose"})
 _WRAPPERS: Final = frozenset({enumerate, filter, map, zip})

@@ -1,11 +1,8 @@
 """`zip_`, `race`, `first_success` and `at_least`: concurrent programs as separate arguments."""
 
-from __future__ import annotations
-
 from typing import Any, Never, cast, overload
 
 from effactor._internal.arguments import count
-from effactor._internal.typevars import A1, A2, A3, A4, A5, E1, E2, E3, E4, E5, F1, F2, F3, F4, F5
 from effactor.programs._errors import BranchesFailed
 from effactor.programs._parallel import AtLeast, FirstSuccess, Quorum, Race, Zip, check_programs
 from effactor.programs._program import Program
@@ -22,45 +19,47 @@ _LEFT_OUT: Program[Never] = cast("Any", ...)
 # overloads once it infers `Never`:
 # https://github.com/microsoft/pyright/blob/93a6550b2acc61d930edf54ad4621638cdc70777/packages/pyright-internal/src/analyzer/typeUtils.ts#L3607
 @overload
-def zip_(p: Program[A1, E1, F1], /) -> Program[tuple[A1], E1, F1]: ...
+def zip_[A1, E1, F1](p: Program[A1, E1, F1], /) -> Program[tuple[A1], E1, F1]: ...
 @overload
-def zip_(p: Program[A1], q: Program[A2], /) -> Program[tuple[A1, A2]]: ...
+def zip_[A1, A2](p: Program[A1], q: Program[A2], /) -> Program[tuple[A1, A2]]: ...
 @overload
-def zip_(  # type: ignore[overload-overlap]
+def zip_[A1, E1, A2, E2](  # type: ignore[overload-overlap]
     p: Program[A1, E1], q: Program[A2, E2], /
 ) -> Program[tuple[A1, A2], E1 | E2]: ...
 @overload
-def zip_(
+def zip_[A1, F1, A2, F2](
     p: Program[A1, Never, F1], q: Program[A2, Never, F2], /
 ) -> Program[tuple[A1, A2], Never, F1 | F2]: ...
 @overload
-def zip_(
+def zip_[A1, E1, F1, A2, E2, F2](
     p: Program[A1, E1, F1], q: Program[A2, E2, F2], /
 ) -> Program[tuple[A1, A2], E1 | E2, F1 | F2]: ...
 @overload
-def zip_(p: Program[A1], q: Program[A2], r: Program[A3], /) -> Program[tuple[A1, A2, A3]]: ...
+def zip_[A1, A2, A3](
+    p: Program[A1], q: Program[A2], r: Program[A3], /
+) -> Program[tuple[A1, A2, A3]]: ...
 @overload
-def zip_(  # type: ignore[overload-overlap]
+def zip_[A1, E1, A2, E2, A3, E3](  # type: ignore[overload-overlap]
     p: Program[A1, E1], q: Program[A2, E2], r: Program[A3, E3], /
 ) -> Program[tuple[A1, A2, A3], E1 | E2 | E3]: ...
 @overload
-def zip_(
+def zip_[A1, F1, A2, F2, A3, F3](
     p: Program[A1, Never, F1], q: Program[A2, Never, F2], r: Program[A3, Never, F3], /
 ) -> Program[tuple[A1, A2, A3], Never, F1 | F2 | F3]: ...
 @overload
-def zip_(
+def zip_[A1, E1, F1, A2, E2, F2, A3, E3, F3](
     p: Program[A1, E1, F1], q: Program[A2, E2, F2], r: Program[A3, E3, F3], /
 ) -> Program[tuple[A1, A2, A3], E1 | E2 | E3, F1 | F2 | F3]: ...
 @overload
-def zip_(
+def zip_[A1, A2, A3, A4](
     p: Program[A1], q: Program[A2], r: Program[A3], s: Program[A4], /
 ) -> Program[tuple[A1, A2, A3, A4]]: ...
 @overload
-def zip_(  # type: ignore[overload-overlap]
+def zip_[A1, E1, A2, E2, A3, E3, A4, E4](  # type: ignore[overload-overlap]
     p: Program[A1, E1], q: Program[A2, E2], r: Program[A3, E3], s: Program[A4, E4], /
 ) -> Program[tuple[A1, A2, A3, A4], E1 | E2 | E3 | E4]: ...
 @overload
-def zip_(
+def zip_[A1, F1, A2, F2, A3, F3, A4, F4](
     p: Program[A1, Never, F1],
     q: Program[A2, Never, F2],
     r: Program[A3, Never, F3],
@@ -68,7 +67,7 @@ def zip_(
     /,
 ) -> Program[tuple[A1, A2, A3, A4], Never, F1 | F2 | F3 | F4]: ...
 @overload
-def zip_(
+def zip_[A1, E1, F1, A2, E2, F2, A3, E3, F3, A4, E4, F4](
     p: Program[A1, E1, F1],
     q: Program[A2, E2, F2],
     r: Program[A3, E3, F3],
@@ -76,11 +75,11 @@ def zip_(
     /,
 ) -> Program[tuple[A1, A2, A3, A4], E1 | E2 | E3 | E4, F1 | F2 | F3 | F4]: ...
 @overload
-def zip_(
+def zip_[A1, A2, A3, A4, A5](
     p: Program[A1], q: Program[A2], r: Program[A3], s: Program[A4], t: Program[A5], /
 ) -> Program[tuple[A1, A2, A3, A4, A5]]: ...
 @overload
-def zip_(  # type: ignore[overload-overlap]
+def zip_[A1, E1, A2, E2, A3, E3, A4, E4, A5, E5](  # type: ignore[overload-overlap]
     p: Program[A1, E1],
     q: Program[A2, E2],
     r: Program[A3, E3],
@@ -89,7 +88,7 @@ def zip_(  # type: ignore[overload-overlap]
     /,
 ) -> Program[tuple[A1, A2, A3, A4, A5], E1 | E2 | E3 | E4 | E5]: ...
 @overload
-def zip_(
+def zip_[A1, F1, A2, F2, A3, F3, A4, F4, A5, F5](
     p: Program[A1, Never, F1],
     q: Program[A2, Never, F2],
     r: Program[A3, Never, F3],
@@ -98,7 +97,7 @@ def zip_(
     /,
 ) -> Program[tuple[A1, A2, A3, A4, A5], Never, F1 | F2 | F3 | F4 | F5]: ...
 @overload
-def zip_(
+def zip_[A1, E1, F1, A2, E2, F2, A3, E3, F3, A4, E4, F4, A5, E5, F5](
     p: Program[A1, E1, F1],
     q: Program[A2, E2, F2],
     r: Program[A3, E3, F3],
@@ -107,7 +106,7 @@ def zip_(
     /,
 ) -> Program[tuple[A1, A2, A3, A4, A5], E1 | E2 | E3 | E4 | E5, F1 | F2 | F3 | F4 | F5]: ...
 @overload
-def zip_(*programs: Program[A1, E1, F1]) -> Program[tuple[A1, ...], E1, F1]: ...
+def zip_[A1, E1, F1](*programs: Program[A1, E1, F1]) -> Program[tuple[A1, ...], E1, F1]: ...
 def zip_(*programs: Program[Any, Any, Any]) -> Program[tuple[Any, ...], Any, Any]:
     """Run programs concurrently and return the tuple of their results.
 
@@ -137,7 +136,7 @@ def zip_(*programs: Program[Any, Any, Any]) -> Program[tuple[Any, ...], Any, Any
 #   https://github.com/python/mypy/issues/12056
 # pyright: reportInvalidTypeVarUse=false
 @overload
-def race(
+def race[A1, A2, A3, A4, A5](
     p: Program[A1],
     q: Program[A2],
     r: Program[A3] = _LEFT_OUT,
@@ -146,7 +145,7 @@ def race(
     /,
 ) -> Program[A1 | A2 | A3 | A4 | A5]: ...
 @overload
-def race(  # type: ignore[overload-overlap]
+def race[A1, E1, A2, E2, A3, E3, A4, E4, A5, E5](  # type: ignore[overload-overlap]
     p: Program[A1, E1],
     q: Program[A2, E2],
     r: Program[A3, E3] = _LEFT_OUT,
@@ -155,7 +154,7 @@ def race(  # type: ignore[overload-overlap]
     /,
 ) -> Program[A1 | A2 | A3 | A4 | A5, E1 | E2 | E3 | E4 | E5]: ...
 @overload
-def race(
+def race[A1, F1, A2, F2, A3, F3, A4, F4, A5, F5](
     p: Program[A1, Never, F1],
     q: Program[A2, Never, F2],
     r: Program[A3, Never, F3] = _LEFT_OUT,
@@ -164,7 +163,7 @@ def race(
     /,
 ) -> Program[A1 | A2 | A3 | A4 | A5, Never, F1 | F2 | F3 | F4 | F5]: ...
 @overload
-def race(
+def race[A1, E1, F1, A2, E2, F2, A3, E3, F3, A4, E4, F4, A5, E5, F5](
     p: Program[A1, E1, F1],
     q: Program[A2, E2, F2],
     r: Program[A3, E3, F3] = _LEFT_OUT,
@@ -173,7 +172,7 @@ def race(
     /,
 ) -> Program[A1 | A2 | A3 | A4 | A5, E1 | E2 | E3 | E4 | E5, F1 | F2 | F3 | F4 | F5]: ...
 @overload
-def race(*programs: Program[A1, E1, F1]) -> Program[A1, E1, F1]: ...
+def race[A1, E1, F1](*programs: Program[A1, E1, F1]) -> Program[A1, E1, F1]: ...
 def race(*programs: Program[Any, Any, Any]) -> Program[Any, Any, Any]:
     """Run programs concurrently and return the first result or failure.
 
@@ -194,7 +193,7 @@ def race(*programs: Program[Any, Any, Any]) -> Program[Any, Any, Any]:
 # infer Unknown for `Never | Never`. We can merge the overloads once it infers `Never`:
 # https://github.com/microsoft/pyright/blob/93a6550b2acc61d930edf54ad4621638cdc70777/packages/pyright-internal/src/analyzer/typeUtils.ts#L3607
 @overload
-def first_success(
+def first_success[A1, A2, A3, A4, A5](
     p: Program[A1],
     q: Program[A2],
     r: Program[A3] = _LEFT_OUT,
@@ -203,7 +202,7 @@ def first_success(
     /,
 ) -> Program[A1 | A2 | A3 | A4 | A5, BranchesFailed[Never]]: ...
 @overload
-def first_success(  # type: ignore[overload-overlap]
+def first_success[A1, E1, A2, E2, A3, E3, A4, E4, A5, E5](  # type: ignore[overload-overlap]
     p: Program[A1, E1],
     q: Program[A2, E2],
     r: Program[A3, E3] = _LEFT_OUT,
@@ -212,7 +211,7 @@ def first_success(  # type: ignore[overload-overlap]
     /,
 ) -> Program[A1 | A2 | A3 | A4 | A5, BranchesFailed[E1 | E2 | E3 | E4 | E5]]: ...
 @overload
-def first_success(
+def first_success[A1, F1, A2, F2, A3, F3, A4, F4, A5, F5](
     p: Program[A1, Never, F1],
     q: Program[A2, Never, F2],
     r: Program[A3, Never, F3] = _LEFT_OUT,
@@ -221,7 +220,7 @@ def first_success(
     /,
 ) -> Program[A1 | A2 | A3 | A4 | A5, BranchesFailed[Never], F1 | F2 | F3 | F4 | F5]: ...
 @overload
-def first_success(
+def first_success[A1, E1, F1, A2, E2, F2, A3, E3, F3, A4, E4, F4, A5, E5, F5](
     p: Program[A1, E1, F1],
     q: Program[A2, E2, F2],
     r: Program[A3, E3, F3] = _LEFT_OUT,
@@ -232,7 +231,9 @@ def first_success(
     A1 | A2 | A3 | A4 | A5, BranchesFailed[E1 | E2 | E3 | E4 | E5], F1 | F2 | F3 | F4 | F5
 ]: ...
 @overload
-def first_success(*programs: Program[A1, E1, F1]) -> Program[A1, BranchesFailed[E1], F1]: ...
+def first_success[A1, E1, F1](
+    *programs: Program[A1, E1, F1],
+) -> Program[A1, BranchesFailed[E1], F1]: ...
 def first_success(*programs: Program[Any, Any, Any]) -> Program[Any, BranchesFailed[Any], Any]:
     """Run programs concurrently and return the first successful result.
 
@@ -253,7 +254,7 @@ def first_success(*programs: Program[Any, Any, Any]) -> Program[Any, BranchesFai
 # infer Unknown for `Never | Never`. We can merge the overloads once it infers `Never`:
 # https://github.com/microsoft/pyright/blob/93a6550b2acc61d930edf54ad4621638cdc70777/packages/pyright-internal/src/analyzer/typeUtils.ts#L3607
 @overload
-def at_least(
+def at_least[A1, A2, A3, A4, A5](
     min_success: int,
     p: Program[A1],
     q: Program[A2],
@@ -263,7 +264,7 @@ def at_least(
     /,
 ) -> Program[Quorum[A1 | A2 | A3 | A4 | A5, Never], BranchesFailed[Never]]: ...
 @overload
-def at_least(  # type: ignore[overload-overlap]
+def at_least[A1, E1, A2, E2, A3, E3, A4, E4, A5, E5](  # type: ignore[overload-overlap]
     min_success: int,
     p: Program[A1, E1],
     q: Program[A2, E2],
@@ -275,7 +276,7 @@ def at_least(  # type: ignore[overload-overlap]
     Quorum[A1 | A2 | A3 | A4 | A5, E1 | E2 | E3 | E4 | E5], BranchesFailed[E1 | E2 | E3 | E4 | E5]
 ]: ...
 @overload
-def at_least(
+def at_least[A1, F1, A2, F2, A3, F3, A4, F4, A5, F5](
     min_success: int,
     p: Program[A1, Never, F1],
     q: Program[A2, Never, F2],
@@ -287,7 +288,7 @@ def at_least(
     Quorum[A1 | A2 | A3 | A4 | A5, Never], BranchesFailed[Never], F1 | F2 | F3 | F4 | F5
 ]: ...
 @overload
-def at_least(
+def at_least[A1, E1, F1, A2, E2, F2, A3, E3, F3, A4, E4, F4, A5, E5, F5](
     min_success: int,
     p: Program[A1, E1, F1],
     q: Program[A2, E2, F2],
@@ -301,7 +302,7 @@ def at_least(
     F1 | F2 | F3 | F4 | F5,
 ]: ...
 @overload
-def at_least(
+def at_least[A1, E1, F1](
     min_success: int, /, *programs: Program[A1, E1, F1]
 ) -> Program[Quorum[A1, E1], BranchesFailed[E1], F1]: ...
 def at_least(

@@ -1,7 +1,5 @@
 """The kinds of schedules: `recurs`, `spaced`, `fixed` and `exponential`."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass
 from typing import Any, Final, override

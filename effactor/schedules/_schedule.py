@@ -8,8 +8,6 @@ be listed without waiting.
 parts, rounding of times could make a difference.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
@@ -27,7 +25,6 @@ from effactor._internal.arguments import (
 )
 from effactor._internal.predicates import holds
 from effactor._internal.quoting import quoted
-from effactor._internal.typevars import In
 
 In_contra = TypeVar("In_contra", contravariant=True)
 
@@ -47,7 +44,7 @@ class Decision(NamedTuple):
     state: Any
 
 
-class Schedule(Generic[In_contra]):
+class Schedule(Generic[In_contra]):  # noqa: UP046
     """Decides after each run whether to run again, and after which delay.
 
     In `retry` the schedule gets the failures, in `repeat` the results. `In` is their type. Most
@@ -112,33 +109,33 @@ class Schedule(Generic[In_contra]):
     # operand.
 
     @overload
-    def __and__(self: Schedule[object], other: Schedule[In]) -> Schedule[In]: ...
+    def __and__[In](self: Schedule[object], other: Schedule[In]) -> Schedule[In]: ...
     @overload
-    def __and__(self: Schedule[In], other: Schedule[In]) -> Schedule[In]: ...
+    def __and__[In](self: Schedule[In], other: Schedule[In]) -> Schedule[In]: ...
     def __and__(self, other: Schedule[Any]) -> Schedule[Any]:
         """Continue while both schedules continue, after the longer delay."""
         return combine(AllOf, self, other, "&")
 
-    def __rand__(self: Schedule[In], other: Schedule[In]) -> Schedule[In]:
+    def __rand__[In](self: Schedule[In], other: Schedule[In]) -> Schedule[In]:
         """Let type checkers infer `other & self` when *self* has the narrower input type."""
         return require_schedule("&", "the left side", other) & self
 
     @overload
-    def __or__(self: Schedule[object], other: Schedule[In]) -> Schedule[In]: ...
+    def __or__[In](self: Schedule[object], other: Schedule[In]) -> Schedule[In]: ...
     @overload
-    def __or__(self: Schedule[In], other: Schedule[In]) -> Schedule[In]: ...
+    def __or__[In](self: Schedule[In], other: Schedule[In]) -> Schedule[In]: ...
     def __or__(self, other: Schedule[Any]) -> Schedule[Any]:
         """Continue as long as either schedule continues. If both do, use the shorter delay."""
         return combine(AnyOf, self, other, "|")
 
-    def __ror__(self: Schedule[In], other: Schedule[In]) -> Schedule[In]:
+    def __ror__[In](self: Schedule[In], other: Schedule[In]) -> Schedule[In]:
         """Let type checkers infer `other | self` when *self* has the narrower input type."""
         return require_schedule("|", "the left side", other) | self
 
     @overload
-    def then(self: Schedule[object], following: Schedule[In]) -> Schedule[In]: ...
+    def then[In](self: Schedule[object], following: Schedule[In]) -> Schedule[In]: ...
     @overload
-    def then(self: Schedule[In], following: Schedule[In]) -> Schedule[In]: ...
+    def then[In](self: Schedule[In], following: Schedule[In]) -> Schedule[In]: ...
     def then(self, following: Schedule[Any]) -> Schedule[Any]:
         """Follow this schedule until it ends, then *following*.
 
@@ -151,9 +148,9 @@ class Schedule(Generic[In_contra]):
         return combine(InTurn, self, following, "then", "following")
 
     @overload
-    def while_(self: Schedule[object], predicate: Callable[[In], bool]) -> Schedule[In]: ...
+    def while_[In](self: Schedule[object], predicate: Callable[[In], bool]) -> Schedule[In]: ...
     @overload
-    def while_(self: Schedule[In], predicate: Callable[[In], bool]) -> Schedule[In]: ...
+    def while_[In](self: Schedule[In], predicate: Callable[[In], bool]) -> Schedule[In]: ...
     def while_(self, predicate: Callable[[Any], bool]) -> Schedule[Any]:
         """Continue only while *predicate* returns true.
 
@@ -187,7 +184,7 @@ class Schedule(Generic[In_contra]):
 
     # ------------------------------------------------------------ inspecting a schedule
 
-    def delays(
+    def delays[In](
         self: Schedule[In],
         limit: int | None = None,
         *,

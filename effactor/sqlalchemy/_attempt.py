@@ -1,21 +1,16 @@
 """`SessionAttempt`: one attempt at a `@transaction` step, which keeps the user from committing."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Final, final, override
+from typing import Final, final, override
 
 from sqlalchemy import Connection, event
 from sqlalchemy.exc import DBAPIError, InvalidRequestError
 from sqlalchemy.exc import TimeoutError as PoolTimeout
+from sqlalchemy.orm import Session
 
 from effactor.sqlalchemy._tables import begin_now, engine_of, is_in_autocommit, record_table
+from effactor_interpreters.durable.records.steps import JournalName
 from effactor_interpreters.durable.transactions.attempts import Attempt, DurableCall, Misuses
-
-if TYPE_CHECKING:
-    from sqlalchemy.orm import Session
-
-    from effactor_interpreters.durable.records.steps import JournalName
-    from effactor_interpreters.durable.transactions.records import Records
+from effactor_interpreters.durable.transactions.records import Records
 
 _HAS_BEGUN: Final = (
     'has tried to begin a transaction; remove "with session.begin()", because effactor begins and '

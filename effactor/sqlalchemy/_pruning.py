@@ -1,10 +1,8 @@
 """`prune_transactions`: deletes the records of committed steps that can no longer be repeated."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
-from typing import Any, TypeVar
+from typing import Any
 
 from sqlalchemy.ext.asyncio import async_sessionmaker
 from sqlalchemy.orm import Session, sessionmaker
@@ -16,8 +14,6 @@ from effactor_interpreters.durable.interpreter import Durable
 from effactor_interpreters.durable.records.steps import JournalName
 from effactor_interpreters.durable.transactions.pruning import prune_records
 from effactor_interpreters.durable.transactions.records import Records
-
-A = TypeVar("A")
 
 
 async def prune_transactions(
@@ -43,7 +39,7 @@ async def prune_transactions(
     check_sessions("prune_transactions", sessions)
     seconds = in_seconds("prune_transactions", "older_than", older_than)
 
-    async def commit(journal: JournalName, action: Callable[[Records], A]) -> A:
+    async def commit[A](journal: JournalName, action: Callable[[Records], A]) -> A:
         if isinstance(sessions, sessionmaker):
             return await asyncio.to_thread(_commit, sessions(), journal, action)
         result: A = await sessions().run_sync(_commit, journal, action)
@@ -52,7 +48,7 @@ async def prune_transactions(
     return await prune_records(durable._engine, commit, seconds)
 
 
-def _commit(session: Session, journal: JournalName, action: Callable[[Records], A]) -> A:
+def _commit[A](session: Session, journal: JournalName, action: Callable[[Records], A]) -> A:
     engine = engine_of("prune_transactions", session)
     table = record_table(engine, journal)
     table.prepare(engine)

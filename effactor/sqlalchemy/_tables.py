@@ -6,19 +6,20 @@ Invariant: the same statements are sent whether the table exists or not. Otherwi
 a simulation would differ from the second.
 """
 
-from __future__ import annotations
-
 import sqlite3
 import weakref
 from abc import ABC, abstractmethod
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from functools import lru_cache, partial
-from typing import TYPE_CHECKING, Any, Final, final, override
+from typing import Any, Final, final, override
 
 from sqlalchemy import Connection, Engine, text
 from sqlalchemy.exc import ProgrammingError, UnboundExecutionError
+from sqlalchemy.orm import Session
 
 from effactor._internal.private_names import Defined, PrivateNames
+from effactor_interpreters.durable.records.steps import JournalName
 from effactor_interpreters.durable.transactions.records import (
     COLUMNS,
     TABLE,
@@ -27,14 +28,7 @@ from effactor_interpreters.durable.transactions.records import (
     SqliteRecords,
 )
 from effactor_interpreters.storage.postgres.schema import create_table_sql
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
-
-    from sqlalchemy.orm import Session
-
-    from effactor_interpreters.durable.records.steps import JournalName
-    from effactor_interpreters.storage.transactions import Row
+from effactor_interpreters.storage.transactions import Row
 
 # We use aiosqlite's private `_conn`. We can stop once aiosqlite exposes its sqlite3 connection, or
 # that connection's `autocommit`:

@@ -1,12 +1,10 @@
 """`transaction`: turns a function that takes a session into a step that commits exactly once."""
 
-from __future__ import annotations
-
 import asyncio
 import inspect
 from collections.abc import Awaitable, Callable
 from functools import partial
-from typing import Any, Concatenate, Final, ParamSpec, Protocol, TypeVar, final, overload
+from typing import Any, Concatenate, Final, Protocol, final, overload
 
 from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker
 from sqlalchemy.orm import Session, sessionmaker
@@ -28,31 +26,25 @@ from effactor_interpreters.durable.transactions.step import (
     check_function,
 )
 
-A = TypeVar("A")
-P = ParamSpec("P")
-S = TypeVar("S", bound=Session)
-T = TypeVar("T", bound=AsyncSession)
-S_co = TypeVar("S_co", covariant=True)
-
 _NAME: Final = "@transaction"
 
 
-class _Decorator(Protocol[S_co]):
-    def __call__(
-        self, function: Callable[Concatenate[S_co, P], A], /
+class _Decorator[S](Protocol):
+    def __call__[**P, A](
+        self, function: Callable[Concatenate[S, P], A], /
     ) -> Callable[P, Program[A]]: ...
 
 
-class _AsyncDecorator(Protocol[S_co]):
-    def __call__(
-        self, function: Callable[Concatenate[S_co, P], Awaitable[A]], /
+class _AsyncDecorator[S](Protocol):
+    def __call__[**P, A](
+        self, function: Callable[Concatenate[S, P], Awaitable[A]], /
     ) -> Callable[P, Program[A]]: ...
 
 
 @overload
-def transaction(sessions: sessionmaker[S]) -> _Decorator[S]: ...
+def transaction[S: Session](sessions: sessionmaker[S]) -> _Decorator[S]: ...
 @overload
-def transaction(sessions: async_sessionmaker[T]) -> _AsyncDecorator[T]: ...
+def transaction[T: AsyncSession](sessions: async_sessionmaker[T]) -> _AsyncDecorator[T]: ...
 def transaction(sessions: sessionmaker[Any] | async_sessionmaker[Any]) -> Callable[..., Any]:
     """Decorate a function of a session, so that it returns a program: one step, one transaction.
 
@@ -199,6 +191,6 @@ class _OnLoop(TransactionStep):
             await asyncio.sleep(pause)
 
 
-async def _run_sync(session: AsyncSession, function: Callable[[], A]) -> A:
+async def _run_sync[A](session: AsyncSession, function: Callable[[], A]) -> A:
     """Call *function* through `run_sync`, so that it may use the session's synchronous API."""
     return await session.run_sync(lambda _: function())

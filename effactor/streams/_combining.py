@@ -4,13 +4,13 @@ Invariant: a message of a consumer group is acknowledged only after every item d
 been handled. Until then, no later message of the same source is acknowledged either.
 """
 
-from __future__ import annotations
-
+from collections.abc import Callable, Hashable
 from dataclasses import dataclass
 from itertools import count
-from typing import TYPE_CHECKING, Any, final
+from typing import Any, final
 
 from effactor.programs._do import Do, program
+from effactor.programs._program import Program
 from effactor.streams._forks import PULL, Forks, ItemReader, ReadItem
 from effactor.streams._running import (
     Acknowledge,
@@ -19,11 +19,6 @@ from effactor.streams._running import (
     Running,
     nothing_to_acknowledge,
 )
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Hashable
-
-    from effactor.programs._program import Program
 
 
 @final

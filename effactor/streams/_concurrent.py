@@ -1,10 +1,9 @@
 """Steps of streams with concurrency or time: `merge`, `traverse`, `batch` and `throttle`."""
 
-from __future__ import annotations
-
+from collections.abc import Callable, Hashable
 from functools import partial
 from itertools import count, islice
-from typing import TYPE_CHECKING, Any, Final, final
+from typing import Any, Final, final
 
 from effactor.programs._do import Do, program
 from effactor.programs._program import Program
@@ -17,10 +16,6 @@ from effactor.streams._running import (
     Running,
 )
 from effactor.streams._steps import one_by_one
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Hashable
-
 
 _TIMER_KEY: Final = "time"
 """The key under which `batch` registers its timer in `Forks`, its set of background tasks."""

@@ -4,9 +4,8 @@ Invariant: if a stream ends or fails at a consumer group's message, that message
 acknowledged, because no step has handled it. The next stream of the group gets it.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Any, Final, final
+from collections.abc import Callable
+from typing import Any, Final, final
 
 from effactor._internal.predicates import holds
 from effactor.programs._do import Do, program
@@ -16,9 +15,6 @@ from effactor.programs._time_random_log import free_sleep
 from effactor.streams._forks import PULL, Forks
 from effactor.streams._running import Acknowledge, Chunk, Running
 from effactor.streams._steps import end_stream
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 
 @final

@@ -1,12 +1,9 @@
 """Read the time and the key of an event, for windows and joins."""
 
-from __future__ import annotations
-
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from datetime import UTC, datetime, timedelta
 from functools import partial
 from typing import (
-    TYPE_CHECKING,
     Any,
     Final,
     TypeAlias,
@@ -16,11 +13,7 @@ from effactor._internal.arguments import check_not_async
 from effactor._internal.quoting import outlined
 from effactor.programs._structure import require_function
 
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-
-Field: TypeAlias = Any
+Field: TypeAlias = Any  # noqa: UP040
 """Selects a part of an item, either by a field name or by a function of the item.
 
 The type is `Any` because of expressions such as `Transfer.cents`. At run time that is the string

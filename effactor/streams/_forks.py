@@ -1,25 +1,18 @@
 """`Forks`: the programs that a stream's step runs in the background, such as pulls and timers."""
 
-from __future__ import annotations
-
 from collections import deque
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, final, override
+from collections.abc import Callable, Hashable
+from typing import Any, Final, NamedTuple, final, override
 
 from effactor.programs._do import Do, program
 from effactor.programs._errors import FiberInterrupted, has_failed_cleanup
-from effactor.programs._exits import Died, FailedWith, Succeeded
+from effactor.programs._exits import Died, Exit, FailedWith, Succeeded
+from effactor.programs._fork_and_join import Fiber
 from effactor.programs._operation import InternalOperation
 from effactor.programs._parallel import gather
 from effactor.programs._program import Fail, Program
 from effactor.programs._structure import slotted
 from effactor.streams._running import Acknowledge, Chunk, Running
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Hashable
-
-    from effactor.programs._exits import Exit
-    from effactor.programs._fork_and_join import Fiber
-
 
 PULL: Final = "pull"
 """The key under which a step with a single source registers its background pull in `Forks`."""

@@ -1,7 +1,5 @@
 """`Iterated`: the base of async iterators that notice when their `async for` is left early."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Coroutine
 from dataclasses import dataclass
 from typing import Any, Generic, Self, TypeVar
@@ -9,7 +7,7 @@ from typing import Any, Generic, Self, TypeVar
 T = TypeVar("T")
 
 
-class Iterated(Generic[T]):
+class Iterated(Generic[T]):  # noqa: UP046
     """An async iterator that stops its producer when the `async for` loop is left early.
 
     It is also an async context manager, for code that stores it in a variable.
@@ -58,7 +56,7 @@ class Iterated(Generic[T]):
 
 
 @dataclass(eq=False, repr=False, slots=True)
-class ForLoop(Generic[T]):
+class ForLoop(Generic[T]):  # noqa: UP046
     """The iterator object of a single `async for` loop, used to detect when the loop exits.
 
     Only the loop refers to this object, so its `__del__` runs right after a `break`. `Iterated`

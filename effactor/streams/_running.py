@@ -3,10 +3,8 @@
 Each step of a stream is a function from the run of its source to another run.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
-from typing import Any, Final, NamedTuple, TypeAlias, final
+from typing import Any, Final, NamedTuple, final
 
 from effactor.programs._program import Program
 
@@ -14,11 +12,11 @@ MAX_CHUNK_SIZE: Final = 1000
 """The maximum number of items that a source returns before it lets other programs run."""
 
 
-Chunk: TypeAlias = Iterator[Any]
+type Chunk = Iterator[Any]
 """The items that one pull of a stream returns. The item type is tracked only on `Stream`."""
 
 
-Acknowledge: TypeAlias = Callable[[], object]
+type Acknowledge = Callable[[], object]
 """A function that acknowledges some messages of consumer groups."""
 
 

@@ -1,10 +1,8 @@
 """Where the items of a stream go: the sinks of `to`, and the loop of `for_each`."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from functools import partial
-from typing import TYPE_CHECKING, Any, TypeAlias
+from typing import Any, TypeAlias
 
 from effactor._internal.arguments import check_type
 from effactor._internal.quoting import outlined
@@ -16,19 +14,15 @@ from effactor.programs._call import free_call
 from effactor.programs._do import Do, program
 from effactor.programs._program import Program
 from effactor.programs._structure import is_program
+from effactor.streams._running import Running
 from effactor.topics._operations import free_publish
 from effactor.topics._topic import Topic
 
-if TYPE_CHECKING:
-    from effactor.programs._program import Program
-    from effactor.streams._running import Running
-
-
-Sink: TypeAlias = Topic[A] | ActorRef[A] | Queue[A] | Callable[[A], Awaitable[Any] | None]
+Sink: TypeAlias = Topic[A] | ActorRef[A] | Queue[A] | Callable[[A], Awaitable[Any] | None]  # noqa: UP040
 """A destination for `Stream.to`: a topic, an actor, a queue, or a function."""
 
 
-def sender_for(sink: Sink[A]) -> Callable[[A], Program[Any]]:
+def sender_for[A](sink: Sink[A]) -> Callable[[A], Program[Any]]:
     """Return a function from an item to the program that sends it to *sink*."""
     if isinstance(sink, Topic):
         return partial(free_publish, sink)

@@ -1,9 +1,8 @@
 """Steps of streams without concurrency: `map`, `filter`, `scan`, `take` and `flat_map`."""
 
-from __future__ import annotations
-
+from collections.abc import Callable
 from itertools import islice
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from effactor.programs._do import Do, program
 from effactor.programs._program import Program, Pure
@@ -14,9 +13,6 @@ from effactor.streams._running import (
     Running,
     nothing_to_acknowledge,
 )
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 
 def scan_items(run: Running, function: Callable[[Any, Any], object], initial: object) -> Running:

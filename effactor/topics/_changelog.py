@@ -1,10 +1,8 @@
 """`Changelog`: where a broker keeps the entries of a table, and the pages in which it is read."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
-from typing import Final, NamedTuple, TypeAlias, final
+from typing import Final, NamedTuple, final
 
 DETAILS_FOLLOW: Final = b"\0"
 """In an entry, this byte stands between the JSON of a value and its details (see `_details`).
@@ -50,5 +48,5 @@ class ChangelogPage(NamedTuple):
     remaining: int = 0
 
 
-ReceivePage: TypeAlias = Callable[[ChangelogPage], bool]
+type ReceivePage = Callable[[ChangelogPage], bool]
 """A callback that receives a page on the event loop. It returns False to abandon the partition."""

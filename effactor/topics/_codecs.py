@@ -4,8 +4,6 @@ An encoded message contains the name of its type. Only declared types are decode
 never imported, evaluated or unpickled. The package `_json` writes and reads the JSON of each type.
 """
 
-from __future__ import annotations
-
 import typing
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
@@ -15,7 +13,7 @@ from decimal import Decimal
 from enum import Enum
 from functools import cached_property
 from types import NoneType, UnionType
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar, final, override
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, final, override
 from uuid import UUID
 
 from typing_extensions import is_typeddict
@@ -27,7 +25,6 @@ from effactor._internal.quoting import quoted
 from effactor._internal.sizes import why_too_large
 from effactor._internal.standard_types import FROZENDICT, is_sentinel
 from effactor._internal.type_aliases import unaliased
-from effactor._internal.typevars import T
 from effactor.programs._type_hints import format_type
 from effactor.topics._details import Changed, Comparison, with_details, written
 from effactor.topics._errors import Undecodable, Unencodable
@@ -45,7 +42,6 @@ if TYPE_CHECKING:
     from effactor.topics._json.former_fields import FormerKeys
     from effactor.topics._json.shape import Shape
 
-Plain = TypeVar("Plain")
 
 # Faust names the class of a model in this field of its JSON: `"__faust": {"ns": "shop.Order"}`.
 _FAUST_FIELD: Final = "__faust"
@@ -205,7 +201,7 @@ class Codec:
         object.__setattr__(self, "_forms", tuple(forms.values()))
         object.__setattr__(self, "_renames", renames)
 
-    def with_(
+    def with_[T, Plain](
         self,
         type: type[T],  # noqa: A002 - the same name as in `topic`
         *,

@@ -6,17 +6,10 @@ no other member takes them for the time of a lease. In each partition one messag
 time, so messages with the same key stay in order.
 """
 
-from __future__ import annotations
-
+from collections.abc import Sequence
 from dataclasses import dataclass
 from math import ceil
-from typing import TYPE_CHECKING, Final, Generic, NamedTuple, final
-
-from effactor._internal.typevars import M
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
+from typing import Final, NamedTuple, final
 
 MAX_BATCH_SIZE: Final = 100
 """The maximum number of messages in a batch."""
@@ -40,7 +33,7 @@ class Assigned(NamedTuple):
 
 
 @dataclass(eq=False, slots=True, kw_only=True)
-class _PartitionState(Generic[M]):
+class _PartitionState[M]:
     """A consumer group's progress in one partition, and who holds that partition's lease."""
 
     holder: M | None = None
@@ -68,7 +61,7 @@ class _PartitionState(Generic[M]):
 
 
 @final
-class ConsumerGroup(Generic[M]):
+class ConsumerGroup[M]:
     """Tracks the leases and offsets of one group in one topic. Members may be any objects.
 
     Times are in seconds, on any clock that only moves forward.

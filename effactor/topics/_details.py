@@ -30,8 +30,6 @@ Rejected:
 * Refusing an `int` in a field of type `float`, which type checkers allow.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Collection, Container, Iterable, Mapping
 from contextlib import suppress
@@ -42,7 +40,7 @@ from functools import cache, partial
 from importlib import import_module
 from itertools import chain, islice, repeat
 from types import NoneType
-from typing import TYPE_CHECKING, Any, Final, TypeAlias, final
+from typing import Any, Final, TypeAlias, final
 
 from effactor._internal.attributes import (
     NOT_STATE,
@@ -56,14 +54,12 @@ from effactor._internal.declared import declared_fields
 from effactor._internal.quoting import class_of
 from effactor._internal.standard_types import UNWRAP
 from effactor._internal.subclasses import BASES, as_builtin_value, builtin_base
+from effactor.topics._renames import Renames
 
-if TYPE_CHECKING:
-    from effactor.topics._renames import Renames
-
-Detail: TypeAlias = Any
+Detail: TypeAlias = Any  # noqa: UP040
 """The details of one part of a message, as JSON data. It is false if the part needs none."""
 
-Compare: TypeAlias = Callable[[Any, Any], Detail]
+Compare: TypeAlias = Callable[[Any, Any], Detail]  # noqa: UP040
 """Returns the details of a sent part, given its decoded copy. It raises `Changed`."""
 
 _FIELDS_SET: Final = "__pydantic_fields_set__"

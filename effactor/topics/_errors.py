@@ -1,7 +1,5 @@
 """The errors of codecs. Stores raise them, too."""
 
-from __future__ import annotations
-
 from typing import override
 
 from effactor._internal.errors import EffactorError

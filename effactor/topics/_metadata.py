@@ -3,18 +3,16 @@
 Every broker keeps timestamps as Kafka does, in whole milliseconds since 1970.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime, timedelta
 from typing import Final, NamedTuple, TypeAlias, cast, final
 
 from effactor._internal.quoting import outlined, quoted
 
-Timestamp: TypeAlias = float | datetime
+Timestamp: TypeAlias = float | datetime  # noqa: UP040
 """Seconds since 1970, or a `datetime` with a time zone."""
 
-Headers: TypeAlias = Mapping[str, bytes | str | None] | Sequence[tuple[str, bytes | str | None]]
+Headers: TypeAlias = Mapping[str, bytes | str | None] | Sequence[tuple[str, bytes | str | None]]  # noqa: UP040
 """The headers of a message: a dict, or a list of pairs in which names may repeat."""
 
 EFFACTOR_PREFIX: Final = "effactor-"

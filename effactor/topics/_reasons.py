@@ -1,23 +1,17 @@
 """Explains which part of a value cannot be encoded, or would change, without showing secrets."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections import deque
-from collections.abc import Mapping
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias
+from collections.abc import Callable, Iterator, Mapping
+from typing import Any, Final, NamedTuple
 
 from effactor._internal.declared import declared_fields
 from effactor._internal.fields import fields, hidden_names_of
 from effactor._internal.quoting import class_of, error_text, one_line, outlined, quoted, text_of
 from effactor._internal.standard_types import is_sentinel
+from effactor.topics._details import Changed
 from effactor.topics._errors import Undecodable
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-
-    from effactor.topics._details import Changed
 
 NO_SENTINELS: Final = "a sentinel has no JSON; use None, or a member of an enum"
 
@@ -33,7 +27,7 @@ _MOST_QUOTED_BITS: Final = 1000  # Python refuses to write much larger integers
 # input, which may be a secret.
 _DETAILS_OF_PYDANTIC: Final = re.compile(r" \[type=\w+, input_value=.*(\n +For further.*)?")
 
-Path: TypeAlias = list[object]
+type Path = list[object]
 """The path to a nested part of a message, as a list of field names, list indexes and dict keys."""
 
 

@@ -18,18 +18,16 @@ them); a hook in the class (it hides the former names, which digests need); vers
 stored format, and a number to forget).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
 from functools import cached_property
-from typing import Any, Final, NamedTuple, TypeAlias, final, override
+from typing import Any, Final, NamedTuple, final, override
 
 from effactor._internal.declared import declared_fields
 from effactor._internal.module_names import module_of
 from effactor.actors._methods import is_method_message, message_classes
 
-FieldChange: TypeAlias = str | Callable[[Mapping[str, Any]], object] | None
+type FieldChange = str | Callable[[Mapping[str, Any]], object] | None
 """A field's new name, a function from the stored fields to new ones, or None if it was removed."""
 
 

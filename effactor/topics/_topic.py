@@ -1,7 +1,5 @@
 """`Topic`, a named channel for messages, and `Subscription`, the options of a subscriber."""
 
-from __future__ import annotations
-
 import builtins
 import re
 from collections.abc import Callable, Hashable, Iterable
@@ -35,7 +33,6 @@ from effactor.topics._errors import Unencodable
 
 Published = TypeVar("Published")
 M = TypeVar("M", default=Any)
-R = TypeVar("R", bound="Hashable")
 
 Key = str | int
 """The key of a message, which selects its partition."""
@@ -61,7 +58,7 @@ def is_reply_topic(name: str) -> bool:
 
 @final
 @dataclass(frozen=True, slots=True)
-class Topic(Generic[Published]):
+class Topic(Generic[Published]):  # noqa: UP046
     """A named channel for messages. Create it with `topic(...)`.
 
     Attributes:
@@ -226,7 +223,7 @@ def topic(
     compact: bool = False,
 ) -> Topic[Any]: ...
 @overload
-def topic(
+def topic[Published](
     name: str,
     type: type[Published],
     *,
@@ -401,7 +398,7 @@ class Subscription(Generic[M]):
         return text
 
 
-def subscription_of(where: str, wanted: Topic[M] | Subscription[M]) -> Subscription[M]:
+def subscription_of[M = Any](where: str, wanted: Topic[M] | Subscription[M]) -> Subscription[M]:
     """Return *wanted* as a `Subscription`, wrapping a bare `Topic` if necessary."""
     if isinstance(wanted, Subscription):
         return wanted
@@ -411,7 +408,7 @@ def subscription_of(where: str, wanted: Topic[M] | Subscription[M]) -> Subscript
     raise TypeError(f"{where}: expected a Topic or a Subscription, got {quoted(wanted)}{hint}")
 
 
-def route(
+def route[R: Hashable](
     subscriptions: Iterable[tuple[Subscription[Any], R]], name: str, sender: R | None = None
 ) -> tuple[R, ...]:
     """Return the receivers of a message.

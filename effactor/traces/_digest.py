@@ -1,7 +1,5 @@
 """`digest`: the fingerprint of a trace, by which runs are compared."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from hashlib import blake2b
 

@@ -1,7 +1,5 @@
 """How a dry run draws an error: with its text, and with the attributes that the text leaves out."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from types import WrapperDescriptorType
 from typing import Any, Final, override

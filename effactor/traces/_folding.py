@@ -6,8 +6,6 @@ Invariants:
 * The start, the outcome, and the latest failures, compensations and interrupts are drawn.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from itertools import groupby
 from typing import Final

@@ -9,12 +9,11 @@ We need this escaping for as long as Mermaid's grammar has no quoted labels:
 https://github.com/mermaid-js/mermaid/blob/032a3ebd5836ff7a6a3599621a027b3e6be2429a/packages/mermaid/src/diagrams/sequence/parser/sequenceDiagram.jison
 """
 
-from __future__ import annotations
-
 import json
 import math
 import re
 from collections import deque
+from collections.abc import Iterable, Mapping
 from dataclasses import replace
 from datetime import date, datetime, time
 from decimal import Decimal
@@ -32,14 +31,10 @@ from effactor._internal.fields import fields, shown_fields
 from effactor._internal.quoting import class_of, one_line
 from effactor.programs._names import format_value
 from effactor.programs._structure import factory_name
-from effactor.traces._record import describe_record
-from effactor.traces._shape import diagram_rows, shape_as_json
+from effactor.traces._record import TraceRecord, describe_record
+from effactor.traces._shape import Edge, Shape, diagram_rows, shape_as_json
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping
-
-    from effactor.traces._record import TraceRecord
-    from effactor.traces._shape import Edge, Shape
     from effactor.traces._trace import Trace
 
 

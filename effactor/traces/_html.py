@@ -4,8 +4,6 @@ The output runs no scripts and loads no files, so a page can be shared and opene
 text goes through `safe_html`, and a content security policy forbids scripts and requests.
 """
 
-from __future__ import annotations
-
 from functools import cache
 from html import escape
 from importlib.resources import files

@@ -1,7 +1,5 @@
 """`TraceRecord`, one event of a trace, and its description in words."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field, replace
 from typing import Any, Final, Literal, override
 

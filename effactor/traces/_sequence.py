@@ -6,13 +6,11 @@ which is two grid columns wide. An arrow goes from the middle of one lane to the
 Two runs that are compared have the same lanes, and their matching steps share a row.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from difflib import SequenceMatcher
 from itertools import zip_longest
-from typing import Final, NamedTuple, TypeAlias
+from typing import Final, NamedTuple
 
 from effactor._internal.quoting import one_line
 from effactor.traces._folding import folded
@@ -40,7 +38,7 @@ _CHANGES: Final = 3  # how many state changes we show for one step
 _SHORT_STATE: Final = 18
 _UNITS: Final = ((86_400, "d"), (3_600, "h"), (60, "min"), (1, "s"))
 
-_KeysOfRow: TypeAlias = Sequence[StepKey | None]
+type _KeysOfRow = Sequence[StepKey | None]
 """One row of the diagram: for each run, the key of its step, or None for an empty cell."""
 
 

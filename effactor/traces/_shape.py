@@ -13,12 +13,10 @@ Rejected: records for the start and the end of each section, and more names in `
 Users assert on both, and a digest covers both.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
-from typing import Final, Literal, NamedTuple, TypeAlias
+from typing import Final, Literal, NamedTuple
 
-SectionKind: TypeAlias = Literal[
+type SectionKind = Literal[
     "parallel",  # holds only sections of the kind "branch"
     "branch",
     "fork",
@@ -41,7 +39,7 @@ SectionKind: TypeAlias = Literal[
     "fold",  # only in a diagram: it stands for rows that are not drawn
 ]
 
-Ending: TypeAlias = Literal["", "failed", "interrupted"]
+type Ending = Literal["", "failed", "interrupted"]
 
 GROUPS: Final = frozenset({"parallel", "guarded"})
 """The kinds of sections that have no label, and only hold other sections together in one box."""
@@ -93,7 +91,7 @@ class Section(NamedTuple):
         return self.label + self.mark
 
 
-Shape: TypeAlias = Sequence[Section | int]
+type Shape = Sequence[Section | int]
 
 
 def with_stacked_modifiers(section: Section) -> Section:

@@ -7,8 +7,6 @@ Invariants:
 * When values are compared, shortening never removes the part in which they differ.
 """
 
-from __future__ import annotations
-
 from collections import Counter, OrderedDict, defaultdict, deque
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field

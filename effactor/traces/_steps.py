@@ -4,12 +4,11 @@ A diagram has fewer rows than its trace has records. We do not draw the start or
 task. An ask shares a row with its reply, unless time passes between them.
 """
 
-from __future__ import annotations
-
 from collections import Counter
+from collections.abc import Callable, Hashable, Iterable, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import TYPE_CHECKING, Final, Literal, NamedTuple, TypeAlias
+from typing import Final, Literal, NamedTuple
 
 from effactor._internal.quoting import class_of
 from effactor.programs import Call, Died, FailedWith
@@ -18,16 +17,13 @@ from effactor.traces._formats import ARROWS, label
 from effactor.traces._record import TraceRecord, describe_record
 from effactor.traces._snapshot import ValueChange, ValueSnapshot, snapshot_of, snapshot_of_text
 
-if TYPE_CHECKING:
-    from collections.abc import Callable, Hashable, Iterable, Sequence
-
 OUTSIDE: Final = "outside"
 """The name of the diagram participant that represents all `free_call` functions."""
 
 FULL_WIDTH: Final = 400
 """About how many characters of a value the legend of a diagram shows."""
 
-StepKind: TypeAlias = Literal[
+type StepKind = Literal[
     "ask",
     "tell",
     "reply",
@@ -43,7 +39,7 @@ StepKind: TypeAlias = Literal[
     "release",
 ]
 
-StepDetail: TypeAlias = Literal["", "timeout", "deadlock", "reply", "held", "data"]
+type StepDetail = Literal["", "timeout", "deadlock", "reply", "held", "data"]
 """Refines a step's kind.
 
 * `timeout`: the timer is a timeout.
@@ -145,7 +141,7 @@ class StepKey(NamedTuple):
     occurrence: int
 
 
-KeyedSteps: TypeAlias = dict[StepKey, DiagramStep]
+type KeyedSteps = dict[StepKey, DiagramStep]
 """A run's steps in order, by the keys that match them with the steps of another run."""
 
 

@@ -1,7 +1,5 @@
 """`Trace`: the events of a run or dry run."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import Any, override

@@ -1,19 +1,18 @@
 """Write a trace as a tree of text. This is what printing a dry run or a simulated trace shows."""
 
-from __future__ import annotations
-
+from collections.abc import Iterable, Iterator, Sequence
 from itertools import count
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from effactor._internal.quoting import one_line
-from effactor.traces._record import OUTCOME_KINDS, describe_record, is_outcome_of, seconds
-from effactor.traces._shape import CONCURRENT, GROUPS, with_stacked_modifiers
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Sequence
-
-    from effactor.traces._record import TraceRecord
-    from effactor.traces._shape import Shape
+from effactor.traces._record import (
+    OUTCOME_KINDS,
+    TraceRecord,
+    describe_record,
+    is_outcome_of,
+    seconds,
+)
+from effactor.traces._shape import CONCURRENT, GROUPS, Shape, with_stacked_modifiers
 
 
 class _TreeLine(NamedTuple):

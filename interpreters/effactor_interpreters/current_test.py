@@ -3,18 +3,14 @@
 The pytest plugin imports this module in each session, so it imports nothing else of effactor.
 """
 
-from __future__ import annotations
-
 import sys
 import threading
+from collections.abc import Callable, Generator, Iterable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Final
+from typing import Final
 from warnings import warn
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Generator, Iterable, Iterator
 
 
 class UnusedFake(str):

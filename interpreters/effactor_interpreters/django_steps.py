@@ -10,19 +10,15 @@ The hooks are not in `effactor.django`, because a project that never imports tha
 them too. This module does not import Django.
 """
 
-from __future__ import annotations
-
 import asyncio
 import sys
+from collections.abc import Generator
 from contextlib import suppress
-from typing import TYPE_CHECKING, final, override
+from typing import final, override
 
 from effactor._internal.context_managers import contextmanager
 from effactor_interpreters.runtime.state.step_hooks import StepHooks
 from effactor_interpreters.storage.django_databases import django_connections, has_django_app
-
-if TYPE_CHECKING:
-    from collections.abc import Generator
 
 
 def hooks_of_process() -> StepHooks:

@@ -1,17 +1,13 @@
 """What the threads of brokers, of the runtime and of durable runs have in common."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
+from collections.abc import Callable, Coroutine
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Coroutine
     from concurrent.futures import Future
-
-A = TypeVar("A")
 
 
 def start_thread_with_loop(
@@ -64,7 +60,7 @@ def wait_for_loop(
         while_waiting()
 
 
-def run_and_settle(
+def run_and_settle[A](
     future: Future[A],
     function: Callable[[], A],
     *,

@@ -3,18 +3,14 @@
 Each method and each decorator returns what it was given, so a result shows the whole call.
 """
 
-from __future__ import annotations
-
 import functools
 import inspect
+from collections.abc import Callable
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple
+from random import Random
+from typing import Any, Final, Literal, NamedTuple
 
 from effactor import Program
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from random import Random
 
 Kind = Literal["def", "async def", "program", "async generator", "generator"]
 Section = Literal["positional", "either", "keyword"]

@@ -1,6 +1,6 @@
 """`@actormethod`: a method's message is a value, and works wherever a hand-written one does."""
 
-from __future__ import annotations
+from __future__ import annotations  # noqa: TID251 - these tests cover users who write it
 
 import asyncio
 import dataclasses

@@ -1,7 +1,5 @@
 """`Actor[Never]` is an actor without messages."""
 
-from __future__ import annotations
-
 from typing import Any, Never, NoReturn, TypeVar
 
 import pytest

@@ -3,8 +3,6 @@
 Each message names the function, the argument, the value, and often what to write instead.
 """
 
-from __future__ import annotations
-
 import asyncio
 import inspect
 import math

@@ -1,7 +1,5 @@
 """Actors that change their handlers, in every world."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """A request such as that of `delete_state` waits for earlier messages, whatever the mailbox."""
 
-from __future__ import annotations
-
 import asyncio
 from dataclasses import dataclass
 from typing import Any

@@ -1,7 +1,5 @@
 """Cancellation tokens: what they take back, at once, wherever it has got to."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import pickle

@@ -1,14 +1,13 @@
 """A class says how its actors run, whoever starts them."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from functools import partial
 from types import new_class
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
+from worlds import World
 
 from effactor import (
     Actor,
@@ -23,9 +22,6 @@ from effactor import (
 )
 from effactor.agents import AgentActor, Task
 from effactor.errors import MailboxFull
-
-if TYPE_CHECKING:
-    from worlds import World
 
 
 class Notes(Middleware):

@@ -1,7 +1,5 @@
 """Envelopes: what travels with a message, and what its handler sees of it."""
 
-from __future__ import annotations
-
 import asyncio
 import functools
 import gc

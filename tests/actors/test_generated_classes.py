@@ -3,27 +3,22 @@
 The oracle is the same source without effactor, in which `Actor` is an empty class.
 """
 
-from __future__ import annotations
-
 import copy
 import pickle
 import sys
+from collections.abc import Callable
 from random import Random
 from types import ModuleType
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 import pytest
 from actors.generated_classes import AS_ACTORS, AS_PLAIN_CLASSES, draw_call, draw_module, result_of
 from effort import SEED, scaled
+from generated_classes import Module
 
 from effactor import ActorSystem
 from effactor.topics import Codec
 from effactor_interpreters.storage.values import Values
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from generated_classes import Module
 
 
 def through_a_store(message: object) -> Any:

@@ -1,7 +1,5 @@
 """Handlers with guards, and handlers that are async generators, in every world."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from dataclasses import dataclass

@@ -3,7 +3,7 @@
 # Classes whose creation is refused are never used.
 # pyright: reportUnusedClass=false
 
-from __future__ import annotations
+from __future__ import annotations  # noqa: TID251 - these tests cover users who write it
 
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any

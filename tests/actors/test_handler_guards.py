@@ -252,8 +252,8 @@ def test_a_builtin_may_be_a_guard() -> None:
 
 # --- priorities
 
-Texts = TypeAliasType("Texts", AsyncIterator[str])
-Urgent = TypeAliasType("Urgent", Annotated[Cancel, Priority(3)])
+Texts = TypeAliasType("Texts", AsyncIterator[str])  # noqa: UP040
+Urgent = TypeAliasType("Urgent", Annotated[Cancel, Priority(3)])  # noqa: UP040
 
 
 def priority(actor: type[Actor], *types: type[Any]) -> list[int]:

@@ -5,8 +5,6 @@ each way for itself.
 """
 
 # The annotations of this module are postponed, which is one of the ways.
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Any
 

@@ -25,8 +25,8 @@ from effactor import Actor, ActorRef, ActorSystem, Do, Message, Program, handler
 
 T = TypeVar("T")
 
-Text = TypeAliasType("Text", Program[str])
-Answer = TypeAliasType("Answer", Program[T], type_params=(T,))
+Text = TypeAliasType("Text", Program[str])  # noqa: UP040
+Answer = TypeAliasType("Answer", Program[T], type_params=(T,))  # noqa: UP040
 
 
 @dataclass(frozen=True)
@@ -58,7 +58,7 @@ def send(actor: Actor, message: object) -> Any:
     return behavior.every[kind](actor, message)
 
 
-IncOrName = TypeAliasType("IncOrName", Inc | Name)
+IncOrName = TypeAliasType("IncOrName", Inc | Name)  # noqa: UP040
 
 
 class Counter(Actor[Inc | Get]):

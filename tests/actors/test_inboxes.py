@@ -1,7 +1,5 @@
 """Inboxes against a model: order kept, capacity kept, and nothing lost."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Any, get_args
 

@@ -21,8 +21,8 @@ class Declined(Exception):
     pass
 
 
-Refusal = TypeAliasType("Refusal", NoStock | Declined)
-Either = TypeAliasType("Either", T | Declined, type_params=(T,))
+Refusal = TypeAliasType("Refusal", NoStock | Declined)  # noqa: UP040
+Either = TypeAliasType("Either", T | Declined, type_params=(T,))  # noqa: UP040
 
 
 @dataclass(frozen=True)

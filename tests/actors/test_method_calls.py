@@ -1,7 +1,5 @@
 """A method and its decorators get a message's arguments as the sender has written them."""
 
-from __future__ import annotations
-
 import dataclasses
 import functools
 import inspect

@@ -1,7 +1,5 @@
 """No mailbox ignores an option. See "Add an option of a mailbox" in CONTRIBUTING.md."""
 
-from __future__ import annotations
-
 from dataclasses import fields, replace
 from inspect import signature
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """Messages that are set aside and handled later, in every world."""
 
-from __future__ import annotations
-
 import asyncio
 from dataclasses import dataclass
 from typing import Any

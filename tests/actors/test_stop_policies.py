@@ -1,7 +1,5 @@
 """Stop policies: actors that stop by themselves, and when."""
 
-from __future__ import annotations
-
 import asyncio
 from dataclasses import dataclass
 from typing import Any

@@ -1,7 +1,5 @@
 """What is said of how an agent runs is done; what is no agent is refused at once."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any, Generic, TypeVar
 

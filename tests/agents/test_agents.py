@@ -1,7 +1,5 @@
 """Agents do tasks, and whoever follows one hears of the whole tree, in every world."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 from collections.abc import AsyncIterator, Awaitable, Callable

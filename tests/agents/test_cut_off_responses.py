@@ -1,11 +1,10 @@
 """A response that was cut off is paid for once, whichever layer would retry it."""
 
-from __future__ import annotations
-
 import json
+from collections.abc import AsyncIterator
 from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING, Any, override
+from typing import Any, override
 
 import pytest
 from endpoints import event, served
@@ -16,9 +15,6 @@ from effactor.durable import Durable
 from effactor.errors import ModelFailed, RunStuck
 from effactor.flow import agent, first_success
 from effactor.interpreters import simulate
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator
 
 
 @dataclass

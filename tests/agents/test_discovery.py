@@ -1,7 +1,5 @@
 """An `AgentSystem` finds its running agents by their cards."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from effactor import ActorRef, ActorSystem

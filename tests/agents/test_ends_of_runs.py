@@ -1,7 +1,5 @@
 """How a run ends, whoever waits for it, in every world."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import warnings

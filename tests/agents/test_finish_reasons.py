@@ -4,8 +4,6 @@ The lists below are those of the libraries and their providers; `_finish_reasons
 `.ci/test-floors` runs this file with the oldest releases, without the tests of durable runs.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 from contextlib import asynccontextmanager

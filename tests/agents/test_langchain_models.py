@@ -1,7 +1,5 @@
 """LangChain's runnables are models: chat models, and chains that end in a text."""
 
-from __future__ import annotations
-
 import inspect
 import sys
 from collections.abc import AsyncIterator

@@ -1,19 +1,14 @@
 """Agents let language models answer: their own."""
 
-from __future__ import annotations
-
 import pickle
+from collections.abc import AsyncIterator, Sequence
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
+from effactor import ActorSystem
 from effactor.agents import AgentSystem, ChatMessage, ModelAgent
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Sequence
-
-    from effactor import ActorSystem
 
 seen: list[Any] = []
 

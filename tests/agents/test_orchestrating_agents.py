@@ -1,17 +1,13 @@
 """An agent that calls other agents in each possible way, and the events that its caller sees."""
 
-from __future__ import annotations
-
 import asyncio
-from typing import TYPE_CHECKING, Any
+from collections.abc import AsyncIterator
+from typing import Any
+
+from worlds import World
 
 from effactor import ActorSystem
 from effactor.agents import AgentActor, AgentSystem, StreamEvent, StreamResult, Task
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator
-
-    from worlds import World
 
 
 class Bakes(AgentActor[str, str]):

@@ -1,10 +1,9 @@
 """Agents of pydantic-ai are ours: with its test model, and with its client for OpenAI."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 import sys
+from collections.abc import AsyncGenerator, AsyncIterable, Awaitable, Callable
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from functools import partial
@@ -13,7 +12,7 @@ from typing import TYPE_CHECKING, Any, assert_type, override
 
 import pytest
 from effort import SEED, scaled
-from endpoints import END, event, served
+from endpoints import END, Endpoint, event, served
 
 import effactor.agents
 from effactor import ActorSystem, Do, HandlerFailed, program
@@ -25,9 +24,6 @@ from effactor.interpreters import explore, simulate
 from effactor.moa import moa_layer, moa_tree
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator, AsyncIterable, Awaitable, Callable
-
-    from endpoints import Endpoint
     from pydantic_ai import Agent
 
 # `make test` does not install pydantic-ai, so each test imports it.

@@ -3,25 +3,19 @@
 `.ci/test-floors` runs the first test with the oldest pydantic-ai, which does not mark that end.
 """
 
-from __future__ import annotations
-
 import json
+from collections.abc import AsyncGenerator
 from contextlib import asynccontextmanager
-from typing import TYPE_CHECKING, Any
+from pathlib import Path
+from typing import Any
 
 import pytest
-from endpoints import served
+from endpoints import Endpoint, served
 from lives import as_main, process
 
 from effactor.agents import AgentSystem, PydanticAgent
 from effactor.errors import ModelFailed, RunStuck
 from effactor.flow import agent
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator
-    from pathlib import Path
-
-    from endpoints import Endpoint
 
 # `make test` does not install pydantic-ai, so each test imports it.
 pytestmark = pytest.mark.process

@@ -1,20 +1,16 @@
 """Any exception passes through the library's `with` blocks as it is."""
 
-from __future__ import annotations
-
 import re
+from collections.abc import AsyncGenerator, Generator
 from contextlib import suppress
 from pathlib import Path
 from traceback import extract_tb
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 import pytest
 from ordinary_classes import FrozenError
 
 from effactor._internal.context_managers import asynccontextmanager, contextmanager
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator, Generator
 
 ROOT: Final = Path(__file__).parents[2]
 

@@ -1,7 +1,5 @@
 """The name of a context variable decides whether it passes from a sender to a handler."""
 
-from __future__ import annotations
-
 import ast
 from pathlib import Path
 from typing import Final

@@ -1,7 +1,5 @@
 """Every duration of the public API takes seconds or a `timedelta`, with the same meaning."""
 
-from __future__ import annotations
-
 import asyncio
 import inspect
 import typing

@@ -1,7 +1,5 @@
 """What is true of every error that effactor raises."""
 
-from __future__ import annotations
-
 import inspect
 import pickle
 from collections.abc import Mapping

@@ -1,20 +1,15 @@
 """Modules import in any order, and a system loads its features at their first use."""
 
-from __future__ import annotations
-
 import ast
 import subprocess
 import sys
+from collections.abc import Container, Iterator
 from graphlib import TopologicalSorter
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import pytest
 
 import effactor
-
-if TYPE_CHECKING:
-    from collections.abc import Container, Iterator
 
 
 def imported_at_once(file: Path, modules: Container[str]) -> Iterator[str]:

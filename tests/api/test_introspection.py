@@ -1,7 +1,5 @@
 """Python's tools find the source and the types of all that is public."""
 
-from __future__ import annotations
-
 import asyncio
 import inspect
 import pkgutil

@@ -1,7 +1,5 @@
 """Editors offer each member without an underscore, so the reference must describe each of them."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 

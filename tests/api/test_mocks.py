@@ -1,7 +1,5 @@
 """Refs and systems in the tests of users: `unittest.mock` and `help` find their methods."""
 
-from __future__ import annotations
-
 import pydoc
 import re
 from typing import Any

@@ -1,7 +1,5 @@
 """Where the library names one of its modules in a string, a move of that module is noticed."""
 
-from __future__ import annotations
-
 import re
 from importlib.util import find_spec
 from pathlib import Path

@@ -1,7 +1,5 @@
 """An option that several functions share is passed in the same way to each."""
 
-from __future__ import annotations
-
 import inspect
 import re
 from typing import Any

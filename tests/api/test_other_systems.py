@@ -1,7 +1,5 @@
 """What differs on Windows and macOS, imitated on any system."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 import subprocess

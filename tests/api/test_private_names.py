@@ -1,7 +1,5 @@
 """A private name of another library that is gone gives an error that says what to do."""
 
-from __future__ import annotations
-
 import ast
 import platform
 import re

@@ -1,7 +1,5 @@
 """No public name, signature or option changes unnoticed."""
 
-from __future__ import annotations
-
 import difflib
 import importlib
 import pkgutil

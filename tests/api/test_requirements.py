@@ -1,7 +1,5 @@
 """effactor can be installed beside newer releases of all that it needs, and names its extras."""
 
-from __future__ import annotations
-
 import re
 import tomllib
 from pathlib import Path

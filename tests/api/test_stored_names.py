@@ -1,7 +1,5 @@
 """No traceback, pickle or stored value depends on where effactor defines a class."""
 
-from __future__ import annotations
-
 import pickle
 import subprocess
 import sys

@@ -3,18 +3,14 @@
 They need the environments of `make bench-setup`, which only `make campaign-hosts` installs.
 """
 
-from __future__ import annotations
-
 import shlex
 import subprocess
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 import pytest
+from kafka_node import KafkaAddress
 from tiny_benchmarks import COMMANDS, COMMANDS_ON_KAFKA
-
-if TYPE_CHECKING:
-    from kafka_node import KafkaAddress
 
 pytestmark = [pytest.mark.process, pytest.mark.campaign]
 

@@ -4,8 +4,6 @@ After SIGUSR1 it kills itself, and after SIGUSR2 it pauses, in the middle of a l
 the variable PAUSE_IN_RESTORE, it pauses after the first page of a restore of its totals.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 from collections.abc import AsyncIterator, Mapping

@@ -5,27 +5,23 @@ next tick begins only when Kafka has all of it. So no event is late, however slo
 and each result can be computed from what was sent.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import signal
 import subprocess
 import sys
 from collections import Counter, defaultdict
+from collections.abc import Callable, Generator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
 from dataclasses import asdict, dataclass, field
 from pathlib import Path
 from time import monotonic
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 from brokers.campaign_worker import APP, WINDOW, ClosedWindow, Counted, Order, Pair, Payment
 from kafka_cluster import SecuredCluster, acls_of_the_guide, kafka
 from waiting import block_until
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Generator
 
 INPUTS: Final = {"orders": 6, "payments": 4}
 OUTPUTS: Final = ("counts", "receipts", "windows", "pairs")

@@ -1,24 +1,16 @@
 """Members that keep a table with nothing but a `BrokerBackend`, for the tests of brokers."""
 
-from __future__ import annotations
-
 import asyncio
-from typing import TYPE_CHECKING, Any
+from collections.abc import Callable, Collection, Mapping
+from contextlib import AsyncExitStack
+from typing import Any
 
 from waiting import until
 
 from effactor import ActorSystem
-from effactor.topics import Subscription, topic
-from effactor.topics._broker import Output
-from effactor.topics._changelog import Changelog
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Collection, Mapping
-    from contextlib import AsyncExitStack
-
-    from effactor.topics import Broker
-    from effactor.topics._broker import Batch, Member
-    from effactor.topics._changelog import ChangelogPage
+from effactor.topics import Broker, Subscription, topic
+from effactor.topics._broker import Batch, Member, Output
+from effactor.topics._changelog import Changelog, ChangelogPage
 
 
 class Replica:

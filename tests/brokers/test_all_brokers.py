@@ -5,16 +5,15 @@ What only the broker in memory promises, or what needs a virtual clock, is in
 test_memory_broker.py and test_dead_letters.py.
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
 from collections import defaultdict
+from collections.abc import Awaitable, Callable
 from contextlib import AsyncExitStack
 from dataclasses import dataclass, field
 from functools import partial
 from itertools import repeat
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 import pytest
 from heartbeats import without_heartbeats
@@ -25,14 +24,8 @@ from worlds import WORLDS, marks_of
 from effactor import Actor, ActorSystem, handler, pool
 from effactor.brokers import KafkaBroker, MemoryBroker
 from effactor.schedules import spaced
-from effactor.topics import Encoded, Subscription, topic
-from effactor.topics._broker import Output
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
-
-    from effactor.topics import Broker, Topic
-    from effactor.topics._broker import Batch, Member
+from effactor.topics import Broker, Encoded, Subscription, Topic, topic
+from effactor.topics._broker import Batch, Member, Output
 
 BROKERS: Final = ["memory", "encoded", "kafka"]
 SERVERS: Final = {"kafka": "kafka_server"}

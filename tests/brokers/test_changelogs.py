@@ -1,13 +1,12 @@
 """What every broker promises to tables: changelogs by partition, epochs and fenced commits."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Callable, Coroutine
 from contextlib import AsyncExitStack
 from dataclasses import replace
 from functools import partial
 from itertools import repeat
-from typing import TYPE_CHECKING, Any, Final, TypeAlias
+from typing import Any, Final
 
 import pytest
 from brokers.table_workers import Replica, Site
@@ -16,15 +15,10 @@ from waiting import until
 from worlds import WORLDS, marks_of
 
 from effactor.brokers import KafkaBroker, MemoryBroker
-from effactor.topics import Subscription, topic
+from effactor.topics import Broker, Subscription, topic
 
-if TYPE_CHECKING:
-    from collections.abc import Callable, Coroutine
-
-    from effactor.topics import Broker
-
-    Scenario: TypeAlias = Callable[[Site], Coroutine[Any, Any, None]]
-    Run: TypeAlias = Callable[[Scenario], None]
+type Scenario = Callable[[Site], Coroutine[Any, Any, None]]
+type Run = Callable[[Scenario], None]
 
 BROKERS: Final = ["memory", "kafka"]
 SERVERS: Final = {"kafka": "kafka_server"}

@@ -1,16 +1,15 @@
 """Attempts, pauses and dead letters, in memory and with every kind of consumer."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Awaitable, Callable
 from contextlib import AsyncExitStack, suppress
 from dataclasses import dataclass, field, make_dataclass
 from functools import partial
 from itertools import pairwise
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
-from worlds import ONE_OF_EACH
+from worlds import ONE_OF_EACH, World
 
 from effactor import Actor, ActorSystem
 from effactor.brokers import MemoryBroker
@@ -18,11 +17,6 @@ from effactor.errors import MailboxFull, Undecodable
 from effactor.schedules import spaced
 from effactor.stream_agents import App, StreamT
 from effactor.topics import Codec, Encoded, Subscription, topic
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
-
-    from worlds import World
 
 LIVE, SIMULATED = ONE_OF_EACH
 jobs = topic("jobs", str)

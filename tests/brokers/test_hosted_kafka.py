@@ -1,7 +1,5 @@
 """A Kafka that limits its topics or lacks transactions, and the settings of `config=`."""
 
-from __future__ import annotations
-
 import subprocess
 
 import pytest

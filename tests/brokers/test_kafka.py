@@ -4,8 +4,6 @@ What it has in common with other brokers is in test_all_brokers.py: order within
 at least once (3), dead letters (8), and leases and attempts within a process (9).
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import logging
@@ -14,21 +12,23 @@ import subprocess
 import sys
 import threading
 from collections import Counter
+from collections.abc import Awaitable, Callable, Iterator
 from contextlib import AsyncExitStack, suppress
 from dataclasses import dataclass
 from functools import partial, wraps
+from pathlib import Path
 from struct import pack
 from time import monotonic, sleep, time
 from traceback import format_stack
 from types import SimpleNamespace
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 from unittest.mock import Mock, patch
 from uuid import uuid4
 
 import confluent_kafka
 import confluent_kafka.admin
 import pytest
-from kafka_node import PASSWORD, USER
+from kafka_node import PASSWORD, USER, KafkaAddress, KafkaNode
 from kafka_servers import new_name
 from replicas.copies import ADA, until_delivered
 from waiting import until
@@ -41,21 +41,13 @@ from effactor.errors import MessageDropped, Undecodable, Unencodable
 from effactor.schedules import spaced
 from effactor.stream_agents import App, StreamT
 from effactor.topics import Codec, Prefix, Subscription, Topic, topic
-from effactor.topics._broker import Output
+from effactor.topics._broker import Batch, Member, Output
 from effactor.topics._changelog import Changelog
 from effactor_interpreters.brokers.kafka import catalog, connection, consumer_group
 from effactor_interpreters.brokers.kafka.clients import poll
 from effactor_interpreters.brokers.kafka.poll_and_commit import TOPIC_IN_CLIENT_ID, ConsumerSession
 from effactor_interpreters.brokers.kafka.writer import RecordWriter
 from effactor_interpreters.runtime.outbox.receivers import Receivers
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Iterator
-    from pathlib import Path
-
-    from kafka_node import KafkaAddress, KafkaNode
-
-    from effactor.topics._broker import Batch, Member
 
 kafka: Final[Any] = confluent_kafka
 admin: Final[Any] = confluent_kafka.admin

@@ -1,7 +1,5 @@
 """Apps on three nodes of Kafka with TLS, SASL and ACLs."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

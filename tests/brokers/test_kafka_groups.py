@@ -1,20 +1,21 @@
 """The invariants of Kafka's consumer groups, transactions and changelogs, with their faults."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
+from collections.abc import Awaitable, Callable, Iterator
 from contextlib import AsyncExitStack, nullcontext, suppress
 from functools import partial, wraps
+from pathlib import Path
 from time import monotonic, sleep
 from types import SimpleNamespace
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 from unittest.mock import Mock, patch
 
 import confluent_kafka
 import confluent_kafka.admin
 import pytest
 from brokers.table_workers import Replica, Site, TableWorker
+from kafka_node import KafkaAddress
 from kafka_servers import new_name
 from waiting import until
 
@@ -22,21 +23,14 @@ from effactor import Actor, ActorSystem
 from effactor.brokers import KafkaBroker
 from effactor.errors import Unencodable
 from effactor.topics import Subscription, free_subscribe, topic
+from effactor.topics._broker import Member
+from effactor.topics._changelog import ChangelogPage
 from effactor_interpreters.brokers.kafka import transactions
 from effactor_interpreters.brokers.kafka.admin import KafkaAdmin
 from effactor_interpreters.brokers.kafka.reader import TopicReader
 from effactor_interpreters.brokers.kafka.settings import KafkaSettings
 from effactor_interpreters.brokers.kafka.transactions import OutputQueue, TransactionalProducers
 from effactor_interpreters.brokers.kafka.writer import RecordWriter
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Iterator
-    from pathlib import Path
-
-    from kafka_node import KafkaAddress
-
-    from effactor.topics._broker import Member
-    from effactor.topics._changelog import ChangelogPage
 
 kafka: Final[Any] = confluent_kafka
 admin: Final[Any] = confluent_kafka.admin

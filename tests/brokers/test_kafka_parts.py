@@ -1,7 +1,5 @@
 """The parts of `KafkaBroker` that need no server: plans of topics, errors and settings."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from concurrent.futures import Future
 from pathlib import Path

@@ -1,9 +1,7 @@
 """The records that effactor writes to Kafka, without a server."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 import pytest
 
@@ -11,9 +9,7 @@ from effactor.stream_agents import App
 from effactor.topics._broker import Batch
 from effactor.topics._metadata import MessageMetadata
 from effactor_interpreters.brokers.kafka import records
-
-if TYPE_CHECKING:
-    from effactor_interpreters.brokers.kafka.records import Header, OutgoingRecord
+from effactor_interpreters.brokers.kafka.records import Header, OutgoingRecord
 
 USERS: Final = App("shop").topic("users", value_type=str).parts[0]
 SENT_AT: Final = 1_000

@@ -1,7 +1,5 @@
 """A request to Kafka is repeated after the errors that Kafka calls retriable."""
 
-from __future__ import annotations
-
 import asyncio
 import subprocess
 from concurrent.futures import Future

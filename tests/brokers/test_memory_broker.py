@@ -3,31 +3,23 @@
 What subscribers without a group may rely on has most of its tests in test_publishing.py.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import defaultdict
+from collections.abc import Callable, Iterable
 from contextlib import nullcontext
 from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 import pytest
 from heartbeats import without_heartbeats
-from worlds import WORLDS, marks_of
+from worlds import WORLDS, World, marks_of
 
 from effactor import Actor, ActorSystem, MemoryMailbox, handler, pool
 from effactor.brokers import MemoryBroker
 from effactor.errors import Undecodable
-from effactor.topics import Subscription, free_subscribe, free_unsubscribe, topic
+from effactor.topics import Broker, Subscription, free_subscribe, free_unsubscribe, topic
 from effactor_interpreters.brokers.memory import GroupMember
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
-
-    from worlds import World
-
-    from effactor.topics import Broker
 
 BROKERS: Final[dict[str, Callable[[], Broker]]] = {
     "memory": MemoryBroker,

@@ -1,22 +1,18 @@
 """No log line or error of an app on Kafka shows the text of a key or a value."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import threading
 import traceback
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
+from kafka_node import KafkaAddress
 from kafka_servers import new_name
 from waiting import until
 
 from effactor.brokers import KafkaBroker
 from effactor.stream_agents import App, StreamT
-
-if TYPE_CHECKING:
-    from kafka_node import KafkaAddress
 
 pytestmark = pytest.mark.process
 

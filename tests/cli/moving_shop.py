@@ -6,8 +6,6 @@ Before the move, each handler and step that calls `hang_before_the_move` never e
 print what they have observed as JSON.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

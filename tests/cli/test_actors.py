@@ -1,7 +1,5 @@
 """`effactor actors`, and `effactor run --store`."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import re
@@ -9,12 +7,13 @@ import sys
 from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from accounts import Account, Transfer
 from lease_rows import query
 from replicas.copies import ADA, Diary, SlowHandler, every, once
+from shell import Shell
 from waiting import until
 
 from effactor import ActorSystem, virtual
@@ -23,9 +22,6 @@ from effactor.cli._actor_stores import run_on_store
 from effactor_interpreters.runtime.outbox import track_delivery
 from effactor_interpreters.storage import actor_queries
 from effactor_interpreters.storage.transactions import execute
-
-if TYPE_CHECKING:
-    from shell import Shell
 
 
 @dataclass(frozen=True)

@@ -1,7 +1,5 @@
 """The ages and times of `--older-than` and `--since`."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 
 import pytest

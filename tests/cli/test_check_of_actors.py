@@ -1,19 +1,15 @@
 """`effactor runs check` decodes the values of persistent actors, also in a separate store."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys
 from contextlib import contextmanager
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
+from shell import Shell
 
 from effactor.cli import _console
-
-if TYPE_CHECKING:
-    from shell import Shell
 
 pytestmark = pytest.mark.process
 

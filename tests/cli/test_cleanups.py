@@ -1,24 +1,20 @@
 """What `effactor runs` says about runs that are stuck in a cleanup, and about refused code."""
 
-from __future__ import annotations
-
 import asyncio
 import io
 import json
 import sys
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
 import pytest
 from operator_situations import PROGRAMS, fill
+from shell import Said, Shell
 
 from effactor import ActorSystem
 from effactor.durable import Durable, DurableClient
 from effactor.errors import RunStuck
-
-if TYPE_CHECKING:
-    from shell import Said, Shell
 
 pytestmark = pytest.mark.search
 

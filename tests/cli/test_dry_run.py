@@ -1,14 +1,9 @@
 """`effactor dry-run`."""
 
-from __future__ import annotations
-
 import json
-from typing import TYPE_CHECKING
 
 import pytest
-
-if TYPE_CHECKING:
-    from shell import Shell
+from shell import Shell
 
 pytestmark = pytest.mark.search
 

@@ -1,23 +1,18 @@
 """`effactor`, as it is started from a shell."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess
 import sys
+from collections.abc import Callable
 from contextlib import redirect_stdout
 from importlib.metadata import version
 from io import BytesIO, TextIOWrapper
 from pathlib import Path
-from typing import TYPE_CHECKING, TextIO
+from typing import TextIO
 
 import pytest
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from shell import Shell
+from shell import Shell
 
 # What the command needs is in other folders, and a file of the current one must not run instead.
 HIDING = "print('a file of the current folder ran')\nraise ImportError"

@@ -1,15 +1,10 @@
 """`effactor flow`."""
 
-from __future__ import annotations
-
 import json
 import tracemalloc
-from typing import TYPE_CHECKING
 
 import pytest
-
-if TYPE_CHECKING:
-    from shell import Shell
+from shell import Shell
 
 AGENTS = """
     from effactor.agents import AgentActor

@@ -1,7 +1,5 @@
 """A command starts quickly, because it imports only what it needs, and only when it runs."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from typing import get_args

@@ -1,18 +1,13 @@
 """`effactor runs` with input that a script has passed on from outside."""
 
-from __future__ import annotations
-
 import json
 from contextlib import closing
-from typing import TYPE_CHECKING
 
 import pytest
+from shell import Shell
 
 from effactor import Do, free_wait_for_signal, program
 from effactor.durable import DurableClient
-
-if TYPE_CHECKING:
-    from shell import Shell
 
 ESCAPES = "\x1b[2J\r\x07\x9b"
 HUGE = ESCAPES + "x" * 10_000_000

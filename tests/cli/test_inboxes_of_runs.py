@@ -1,19 +1,15 @@
 """What `effactor runs show` and `effactor outbox` say of inboxes."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import re
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import inbox_runs
 import pytest
+from shell import Shell
 
 from effactor import Actor, ActorRef, ActorSystem, virtual
-
-if TYPE_CHECKING:
-    from shell import Shell
 
 pytestmark = pytest.mark.thorough
 

@@ -1,7 +1,5 @@
 """The lines of `effactor runs show`."""
 
-from __future__ import annotations
-
 from effactor.cli._journal_view import _line
 
 

@@ -1,19 +1,14 @@
 """`effactor mailbox`."""
 
-from __future__ import annotations
-
 import asyncio
 import json
-from typing import TYPE_CHECKING
 
 from mailbox_worker import Job, NewJob, OldWorker, Worker, new_key
+from redis_servers import RedisServer
+from shell import Said, Shell
 
 from effactor import ActorRef, ActorSystem
 from effactor.redis import RedisMailbox
-
-if TYPE_CHECKING:
-    from redis_servers import RedisServer
-    from shell import Said, Shell
 
 
 def test_an_old_worker_keeps_messages_of_a_newer_version_and_the_command_resends_them(

@@ -1,7 +1,5 @@
 """Without an extra, every command prints one line that says what to install."""
 
-from __future__ import annotations
-
 import sys
 from importlib import import_module
 from typing import NamedTuple

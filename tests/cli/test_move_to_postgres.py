@@ -1,7 +1,5 @@
 """`effactor move` loses nothing, and does no harm."""
 
-from __future__ import annotations
-
 import asyncio
 import io
 import json

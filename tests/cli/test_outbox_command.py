@@ -1,24 +1,19 @@
 """`effactor outbox`."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import re
-from typing import TYPE_CHECKING
 
 import pytest
 from accounts import Account, Statement, Transfer
 from replicas.copies import ADA, every, once
+from shell import Shell
 from waiting import until
 
 from effactor import ActorSystem, virtual
 from effactor.cli._run_databases import run_on_database
 from effactor_interpreters.runtime.outbox import track_delivery
 from effactor_interpreters.storage.transactions import Transaction, execute
-
-if TYPE_CHECKING:
-    from shell import Shell
 
 
 def bookings_of_bob(store: str, count: int, *amounts: int) -> list[int]:

@@ -3,8 +3,6 @@
 Write it anew with `python tests/cli/test_reference_page.py`.
 """
 
-from __future__ import annotations
-
 import inspect
 import re
 from pathlib import Path

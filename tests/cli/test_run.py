@@ -1,16 +1,11 @@
 """`effactor run`."""
 
-from __future__ import annotations
-
 import io
 import json
 import sys
-from typing import TYPE_CHECKING
 
 import pytest
-
-if TYPE_CHECKING:
-    from shell import Shell
+from shell import Shell
 
 pytestmark = pytest.mark.search
 

@@ -1,7 +1,5 @@
 """`effactor runs`."""
 
-from __future__ import annotations
-
 import asyncio
 import io
 import json
@@ -11,19 +9,17 @@ import subprocess
 import sys
 from contextlib import closing
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
+from postgres_node import PostgresNode
+from shell import Shell
 from waiting import block_until
 
 from effactor import ActorSystem, Do, Program, free_run_child, free_wait_for_signal, program
 from effactor.durable import Durable, DurableClient
 from effactor_interpreters.storage.sqlite import database as sqlite
 from effactor_interpreters.storage.values import Values
-
-if TYPE_CHECKING:
-    from postgres_node import PostgresNode
-    from shell import Shell
 
 ORDERS = """
 import asyncio, sys

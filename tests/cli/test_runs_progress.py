@@ -1,7 +1,5 @@
 """`effactor runs progress`."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import re
@@ -9,20 +7,16 @@ import signal
 import subprocess
 import sys
 from contextlib import suppress
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
+from shell import Shell
 from waiting import TIMEOUT
 
 from effactor import ActorSystem, Do, fail, free_call, free_wait_for_signal, program, recurs
 from effactor.durable import Durable
 from effactor.errors import RunCancelled, RunStuck
 from effactor.programs import free_progress, step_attempt, step_progress
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from shell import Shell
 
 
 async def write_twice() -> None:

@@ -3,25 +3,19 @@
 tests/durable/in_django/test_project.py checks the same table through Django.
 """
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Iterator
 from functools import partial
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 from operator_situations import Answer, answer_of_command, answer_of_method, fill, wrong_answers
+from shell import Shell
 from ui_clients import OWN_ORIGIN, hidden_fields, links, text_of, viewing
 
 from effactor import ActorSystem
 from effactor.durable import Durable, DurableClient
 from effactor.errors import RunStuck
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from pathlib import Path
-
-    from shell import Shell
 
 pytestmark = pytest.mark.process
 

@@ -1,18 +1,13 @@
 """`effactor runs signal --start`, and what the other commands say of rounds and workers."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import re
-from typing import TYPE_CHECKING
 
 import pytest
 from lives import process
 from sample_rounds import run_rounds, sync
-
-if TYPE_CHECKING:
-    from shell import Said, Shell
+from shell import Said, Shell
 
 NO_WORKER = "no worker for sync is alive; start one"
 

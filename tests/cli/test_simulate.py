@@ -1,20 +1,14 @@
 """`effactor simulate` and `effactor replay`."""
 
-from __future__ import annotations
-
 import json
 import re
 from dataclasses import replace
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
+from shell import Shell
 
 from effactor_interpreters.simulation.choices.token import decode
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from shell import Shell
 
 pytestmark = pytest.mark.search
 

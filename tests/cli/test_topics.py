@@ -1,11 +1,6 @@
 """`effactor topics`. tests/brokers/test_kafka.py runs it against a server."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from shell import Shell
+from shell import Shell
 
 
 def test_redis_is_refused_as_a_broker_without_its_password(shell: Shell) -> None:

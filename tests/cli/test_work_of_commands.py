@@ -1,13 +1,13 @@
 """No command about one actor, one page or one message does more work beside many actors."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Callable
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 import pytest
 from durable.database_work import WorkMeter
+from shell import Shell
 
 from effactor import ActorSystem
 from effactor.cli._actor_stores import run_on_store
@@ -16,11 +16,6 @@ from effactor_interpreters.storage.outbox.needs import Need
 from effactor_interpreters.storage.postgres.database import PostgresDatabase
 from effactor_interpreters.storage.sqlite.database import SqliteDatabase
 from effactor_interpreters.storage.transactions import Transaction, execute
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from shell import Shell
 
 pytestmark = pytest.mark.search
 

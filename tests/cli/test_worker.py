@@ -1,14 +1,8 @@
 """`effactor worker`."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 import pytest
 from durable.marked_secrets import MARK, excerpt_with_mark
-
-if TYPE_CHECKING:
-    from shell import Shell
+from shell import Shell
 
 WORK = """
     import asyncio, signal

@@ -1,13 +1,7 @@
 """Wrong input gets one line on stderr and exit status 2, never a traceback."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 import pytest
-
-if TYPE_CHECKING:
-    from shell import Shell
+from shell import Shell
 
 STALL = """
     from effactor import program

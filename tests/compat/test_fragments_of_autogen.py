@@ -1,7 +1,5 @@
 """The migration page holds for the real AutoGen, which has an environment of its own."""
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 from typing import Final

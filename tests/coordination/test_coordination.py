@@ -1,12 +1,10 @@
 """What queues, deferreds and semaphores mean, in every world."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
-from typing import Any, TypeVar
+from typing import Any
 
 import pytest
 from common import Lost, log
@@ -36,8 +34,6 @@ from effactor.coordination import Deferred, Queue, Semaphore
 from effactor.errors import Deadlock
 from effactor.interpreters import Simulation, simulate
 from effactor_interpreters.runtime.system.actor_system import system_of
-
-A = TypeVar("A")
 
 EMPTY_DICT: dict[str, Any] = {}
 
@@ -71,7 +67,7 @@ async def cancelled(task: asyncio.Future[Any]) -> bool:
     return task.cancelled()
 
 
-def finished(world: World, body: Callable[[ActorSystem], Awaitable[A]]) -> A:
+def finished[A](world: World, body: Callable[[ActorSystem], Awaitable[A]]) -> A:
     """Run a test to its end, which on a virtual clock is never far away."""
 
     async def in_time(system: ActorSystem) -> A:

@@ -1,7 +1,5 @@
 """The rules of a deferred."""
 
-from __future__ import annotations
-
 from effactor import FailedWith, Succeeded
 from effactor.coordination._deferred import DeferredState
 

@@ -1,7 +1,5 @@
 """Queues, deferreds, semaphores and states as values, and what they refuse."""
 
-from __future__ import annotations
-
 import copy
 import pickle
 from typing import Any

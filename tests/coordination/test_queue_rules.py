@@ -1,7 +1,5 @@
 """The rules of a queue, against a model of plain lists."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 import pytest

@@ -1,7 +1,5 @@
 """The rules of a semaphore, against a count."""
 
-from __future__ import annotations
-
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, precondition, rule
 

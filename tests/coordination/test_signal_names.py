@@ -1,7 +1,5 @@
 """A signal's name has state only while a value or a program waits under it."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Queues and the like in dry runs and in `run_free` without a system."""
 
-from __future__ import annotations
-
 import pytest
 
 from effactor import Do, FailedWith, Program, Succeeded, fail, program, pure, run_free, zip_

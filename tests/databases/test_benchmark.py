@@ -1,21 +1,15 @@
 """The scenarios of `benchmarks/bugs/databases` still run. `make bench` does the long searches."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
+from postgres_node import PostgresNode
+from redis_servers import RedisServer
 
 from benchmarks.bugs.databases import searching
 from benchmarks.bugs.databases.deployment import deployed
 from benchmarks.bugs.databases.scenarios import SCENARIOS, Scenario
 from effactor.interpreters import simulate
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from postgres_node import PostgresNode
-    from redis_servers import RedisServer
 
 pytestmark = pytest.mark.campaign
 

@@ -1,22 +1,16 @@
 """A connection to a real server has no owner, so it survives the crash of an actor."""
 
-from __future__ import annotations
-
 import asyncio
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from databases.scenes import asyncpg, until_all_wait
+from postgres_node import PostgresNode
 from redis.asyncio import Redis
+from redis_servers import RedisServer
 from simulation.nodes import Node, inside
 
-from effactor.interpreters import simulate
-
-if TYPE_CHECKING:
-    from postgres_node import PostgresNode
-    from redis_servers import RedisServer
-
-    from effactor.interpreters import Simulation
+from effactor.interpreters import Simulation, simulate
 
 
 def test_a_session_of_postgres_keeps_its_lock(postgres_server: PostgresNode) -> None:

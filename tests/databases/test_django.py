@@ -1,15 +1,10 @@
 """The tests of a Django project are explored with pytest-django and its test database."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
 from urllib.parse import urlsplit
 
 import pytest
+from postgres_node import PostgresNode
 from sessions import ENVIRONMENT, plugin_options
-
-if TYPE_CHECKING:
-    from postgres_node import PostgresNode
 
 MODELS = """
 from django.db import models

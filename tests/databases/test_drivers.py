@@ -1,17 +1,18 @@
 """Drivers run unchanged, also with pools that outlive a run; or they are refused."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
+from collections.abc import Awaitable, Callable, Iterator
 from contextlib import closing
 from functools import partial
 from importlib import import_module
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from databases.scenes import asyncpg, run_once, told, until_all_wait
+from postgres_node import PostgresNode
 from redis.asyncio import BlockingConnectionPool, Redis
+from redis_servers import RedisServer
 from sqlalchemy import text
 from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
 
@@ -20,13 +21,7 @@ from effactor.durable import Durable
 from effactor.errors import EscapedEffect
 from effactor.interpreters import Simulation, explore, simulate
 
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Iterator
-
-    from postgres_node import PostgresNode
-    from redis_servers import RedisServer
-
-    Use = Callable[[], Awaitable[object]]
+type Use = Callable[[], Awaitable[object]]
 
 
 @pytest.fixture(scope="module")

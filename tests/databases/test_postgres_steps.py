@@ -1,31 +1,25 @@
 """Real Postgres in the simulator: each request is a step, and the server decides what it means."""
 
-from __future__ import annotations
-
 import asyncio
 import io
+from collections.abc import Callable, Coroutine, Generator
 from contextlib import contextmanager
 from datetime import UTC, datetime
 from functools import partial
 from itertools import count
-from typing import TYPE_CHECKING, Any
+from pathlib import Path
+from typing import Any
 
 import pytest
 from databases.scenes import asyncpg, connected, run_once, told, until_all_wait
 from pgbouncer_node import behind_pgbouncer
-from postgres_node import PASSWORD, new_postgres
+from postgres_node import PASSWORD, PostgresNode, new_postgres
 
 from effactor.errors import Deadlock, EscapedEffect, NonDeterminism
 from effactor.faults import Faults
 from effactor.interpreters import explore, replay, simulate
 from effactor.testing import cancel_anywhere
 from effactor_interpreters.simulation.servers import proxies
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Coroutine, Generator
-    from pathlib import Path
-
-    from postgres_node import PostgresNode
 
 TABLE = "CREATE TABLE account (id int PRIMARY KEY, balance int)"
 ROWS = "DELETE FROM account; INSERT INTO account VALUES (1, 100), (2, 100)"

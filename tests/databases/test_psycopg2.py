@@ -1,25 +1,20 @@
 """psycopg2 runs unchanged in a simulation, and what it cannot do there is refused."""
 
-from __future__ import annotations
-
 import asyncio
 import io
 import select
 import time
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from importlib import import_module
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
+from postgres_node import PostgresNode
 
 from effactor.errors import EscapedEffect
 from effactor.interpreters import explore, simulate
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from postgres_node import PostgresNode
 
 
 @pytest.fixture(scope="module")

@@ -1,30 +1,25 @@
 """Real Redis in the simulator: each command is a step, and commands block on virtual time."""
 
-from __future__ import annotations
-
 import asyncio
 import time
+from collections.abc import Callable
 from contextlib import closing
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from pathlib import Path
+from typing import Any
 from urllib.parse import urlsplit
 
 import pytest
 import redis
 from databases.scenes import run_once, told, until_all_wait
 from redis.asyncio import Redis
+from redis_servers import RedisServer
 from shell import Shell
 
 from effactor.errors import EscapedEffect
 from effactor.interpreters import explore, simulate
 from effactor_interpreters.simulation.events.not_tried import SEEN_ON_THE_CLOCK
 from effactor_interpreters.simulation.sandbox.guard import outside_simulation
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from pathlib import Path
-
-    from redis_servers import RedisServer
 
 PROTOCOLS = pytest.mark.parametrize("protocol", [2, 3])
 

@@ -1,7 +1,5 @@
 """The arguments `servers` and `reset`, and the short form of SQL. These tests need no server."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from datetime import UTC, datetime

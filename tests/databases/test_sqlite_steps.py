@@ -1,11 +1,9 @@
 """aiosqlite in the simulator: each call is a step, and locks are waited for on virtual time."""
 
-from __future__ import annotations
-
 import asyncio
 import sqlite3
 from contextlib import closing
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import aiosqlite
 import pytest
@@ -15,9 +13,6 @@ from sqlalchemy.ext.asyncio import create_async_engine
 
 from effactor.errors import EscapedEffect, NonDeterminism
 from effactor.interpreters import explore, simulate
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 
 @pytest.fixture

@@ -1,17 +1,12 @@
 """A double spend in each usual stack is found, and its fix passes; or the user learns why not."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
 from benchmarks.bugs.stacks.catalogue import STACKS, Outcome, Stack
 from benchmarks.bugs.stacks.searching import Result, search
 from benchmarks.durable import in_a_process
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 IN_THE_GATE = {"Django, psycopg2, threads", "Flask, psycopg, executor", "FastAPI, TestClient"}
 

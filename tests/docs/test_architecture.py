@@ -1,7 +1,5 @@
 """The map of the interpreters, and the maps of the packages, name the code as it is."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

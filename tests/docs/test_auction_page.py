@@ -1,9 +1,8 @@
 """The auction example in a real browser, on three uvicorn workers and Postgres."""
 
-from __future__ import annotations
-
 import os
 import signal
+from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
 import pytest
@@ -15,8 +14,6 @@ from demo_auction import Service, running_service
 from lots import Bid
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
-
     from playwright.sync_api import Browser, Page
 
 pytestmark = pytest.mark.process

@@ -1,11 +1,10 @@
 """The chat example in a real browser, with an API key for a fake OpenAI-compatible server."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys
 import threading
+from collections.abc import Iterator
 from contextlib import closing
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from queue import Queue
@@ -20,8 +19,6 @@ from waiting import TIMEOUT
 from demo_chat import Server
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
-
     from playwright.sync_api import Browser, Page
 
 pytestmark = pytest.mark.process

@@ -1,7 +1,5 @@
 """The pages use public modules, and have a text for each link."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

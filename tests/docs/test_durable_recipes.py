@@ -3,10 +3,9 @@
 Each test reads the code from its page, and supplies the provider, the tables or the login.
 """
 
-from __future__ import annotations
-
 import asyncio
 from datetime import timedelta
+from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import httpx
@@ -21,8 +20,6 @@ from effactor import ActorSystem, Durable, Timeout, free_call, free_wait_for_sig
 from effactor.interpreters import simulate
 
 if TYPE_CHECKING:
-    from pathlib import Path
-
     from starlette.types import Receive, Scope, Send
 
 

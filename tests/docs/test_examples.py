@@ -1,7 +1,5 @@
 """No example of the documentation can outlive what it shows."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

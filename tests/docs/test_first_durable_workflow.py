@@ -1,7 +1,5 @@
 """The tutorial on durable workflows, as its reader runs it: in two processes, with a kill."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 import subprocess

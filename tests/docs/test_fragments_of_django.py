@@ -1,7 +1,5 @@
 """The `text` blocks of the page on Django. Its settings are global, so they get a process."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

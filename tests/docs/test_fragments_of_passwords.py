@@ -1,25 +1,20 @@
 """The page's way to rotate the database password works on a real server, without a restart."""
 
-from __future__ import annotations
-
 from functools import partial
-from typing import TYPE_CHECKING, Final
+from pathlib import Path
+from typing import Final
 
 import psycopg
 import pytest
 from fragments import fragment
 from persistent_counter import Counter
+from postgres_node import PostgresNode
 from waiting import eventually
 
 from effactor import ActorSystem, Do, free_call, program, virtual
 from effactor.durable import Durable
 from effactor.errors import StoreFailed
 from effactor.topics import topic
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from postgres_node import PostgresNode
 
 NEWS: Final = topic("rotation", str)
 SESSIONS: Final = "FROM pg_stat_activity WHERE usename = 'shop'"

@@ -3,17 +3,12 @@
 Sentry patches `logging` and other libraries for good, so the recipe gets a process.
 """
 
-from __future__ import annotations
-
 import subprocess
 import sys
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 from fragments import fragment
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 PRINT_EVENTS = """
 import functools, sentry_sdk

@@ -1,10 +1,9 @@
 """The engine that the page recommends for Postgres, with twice as many runs as connections."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
-from typing import TYPE_CHECKING, Any, Final
+from collections.abc import Callable
+from typing import Any, Final
 
 from fragments import define, fragment
 from keepalives import Silence, silence_allowed_by
@@ -16,9 +15,6 @@ from waiting import TIMEOUT
 from effactor import ActorSystem, Do, Program, program
 from effactor.durable import Durable
 from effactor.sqlalchemy import transaction
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 RECIPE: Final = fragment("storage/postgres.md", "from sqlalchemy import make_url")
 SIZE: Final = 20

@@ -1,19 +1,15 @@
 """The manual's way to restore a SQLite file gives the state of the backup, also after a kill."""
 
-from __future__ import annotations
-
 import sqlite3
 import subprocess
 import sys
 from contextlib import closing
-from typing import TYPE_CHECKING, Final
+from pathlib import Path
+from typing import Final
 
 import pytest
 from fragments import blocks
 from waiting import TIMEOUT
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 pytestmark = pytest.mark.process
 

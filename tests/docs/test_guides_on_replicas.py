@@ -1,19 +1,15 @@
 """What the pages say about several processes: three real workers, and a rolling deploy."""
 
-from __future__ import annotations
-
 import socket
 import subprocess
 import sys
-from typing import TYPE_CHECKING, Final
+from pathlib import Path
+from typing import Final
 
 import httpx
 import pytest
 from fragments import file_of
 from waiting import TIMEOUT, until
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 pytestmark = pytest.mark.process
 

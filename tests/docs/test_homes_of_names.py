@@ -1,7 +1,5 @@
 """Where the text of a page says which module has a name, that module has it."""
 
-from __future__ import annotations
-
 import importlib
 import re
 from pathlib import Path

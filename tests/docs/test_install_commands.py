@@ -3,8 +3,6 @@
 Until the first release, anybody can register that name, and the user would install their code.
 """
 
-from __future__ import annotations
-
 import re
 import tomllib
 from pathlib import Path

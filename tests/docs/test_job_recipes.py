@@ -3,15 +3,15 @@
 Each test reads the workflows from their page, and replaces only the step that does the work.
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
 import time
+from collections.abc import AsyncGenerator, Callable, Coroutine
 from contextlib import asynccontextmanager
+from datetime import datetime
 from itertools import pairwise
 from types import SimpleNamespace
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 import pytest
 from fragments import blocks, define
@@ -22,10 +22,6 @@ from effactor.durable import Durable
 from effactor.errors import RunStuck
 from effactor.interpreters import Simulation, simulate
 from effactor.programs import step_key
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator, Callable, Coroutine
-    from datetime import datetime
 
 URL: Final = "postgresql://db/documents"
 HOUR: Final = 3600

@@ -1,7 +1,5 @@
 """What mypy says to users: exact types with the plugin of `returns`, and errors as documented."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 import sys

@@ -13,22 +13,18 @@ a file, a folder, or a name that may have dots and arguments. Other code in back
 * Anything counts that the library's code has as a string, such as the value of an option.
 """
 
-from __future__ import annotations
-
 import ast
 import keyword
 import pkgutil
 import re
 import sys
 from collections import defaultdict
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 import pytest
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
 
 pytestmark = pytest.mark.campaign
 

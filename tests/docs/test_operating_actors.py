@@ -1,12 +1,12 @@
 """What the pages tell those who operate a service: schemas, URLs, pruning, long transactions."""
 
-from __future__ import annotations
-
 import asyncio
 import json
+from collections.abc import Callable
 from datetime import timedelta
 from functools import partial
-from typing import TYPE_CHECKING, Final
+from pathlib import Path
+from typing import Final
 from uuid import uuid4
 
 import asyncpg
@@ -14,7 +14,7 @@ import pytest
 from fragments import blocks, define
 from lease_rows import query
 from lives import Book, Note, Read, as_main, engine_of, outsider, process
-from postgres_node import PASSWORD
+from postgres_node import PASSWORD, PostgresNode
 from waiting import until
 
 from effactor import Actor, ActorSystem, SendOptions, free_sleep, virtual
@@ -23,12 +23,6 @@ from effactor.durable import Durable
 from effactor.errors import StoreFailed
 from effactor_interpreters.durable.sql import run_ownership
 from effactor_interpreters.storage.transactions import Transaction, execute
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from pathlib import Path
-
-    from postgres_node import PostgresNode
 
 pytestmark = pytest.mark.process
 

@@ -3,13 +3,12 @@
 The gate looks at each kind of page once, and the campaign in the other widths and colors.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shutil
 import subprocess
 import tomllib
+from collections.abc import Iterator
 from functools import partial
 from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
@@ -25,8 +24,6 @@ from effactor import Actor, free_ask
 from effactor.interpreters import Simulation, simulate
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
-
     from playwright.sync_api import Browser, ConsoleMessage, Page, Request
 
 pytestmark = [pytest.mark.process, pytest.mark.timeout(1200)]

@@ -1,7 +1,5 @@
 """The picture of a dry run in Chromium: saved as a page, in another page, and in a notebook."""
 
-from __future__ import annotations
-
 import runpy
 from functools import partial
 from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer

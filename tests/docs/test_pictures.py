@@ -3,13 +3,12 @@
 `EFFACTOR_PICTURES=1 pytest --campaign tests/docs/test_pictures.py` writes them to docs/_static.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shutil
 import subprocess
 import sys
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -19,8 +18,6 @@ from sessions import plugin_options
 from ui_pictures import save_view
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-
     from playwright.sync_api import Browser, Page
 
 pytestmark = pytest.mark.campaign

@@ -1,10 +1,10 @@
 """The pool of the page "Wait for an actor" loses no device, whenever a job gives up."""
 
-from __future__ import annotations
-
 import sys
+from collections.abc import Iterator
 from importlib import import_module
-from typing import TYPE_CHECKING, Any
+from pathlib import Path
+from typing import Any
 
 import pytest
 from effort import SEED, scaled
@@ -13,10 +13,6 @@ from fragments import file_of
 from effactor import ActorSystem, SendOptions, Succeeded, free_ask, free_call, gather
 from effactor.interpreters import Simulation, explore, simulate
 from effactor.testing import crash_sweep
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from pathlib import Path
 
 pytestmark = pytest.mark.search
 

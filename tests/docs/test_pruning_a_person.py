@@ -3,12 +3,12 @@
 Each place gets a mark of its own, and the tests search all tables for these marks.
 """
 
-from __future__ import annotations
-
 import re
+from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Final
+from pathlib import Path
+from typing import Any, Final
 
 import pytest
 import sqlalchemy
@@ -31,15 +31,10 @@ from effactor import (
     virtual,
 )
 from effactor.coordination import Limit
+from effactor.durable import Durable
 from effactor.errors import RunCancelled
 from effactor.programs import Again, checkpoint, free_progress
 from effactor.sqlalchemy import prune_transactions, transaction
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from pathlib import Path
-
-    from effactor.durable import Durable
 
 MARK: Final = re.compile(r"ada-([a-z]+)-mark")
 sessions = sessionmaker()

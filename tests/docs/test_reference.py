@@ -1,7 +1,5 @@
 """Each public name is described on one page of the reference."""
 
-from __future__ import annotations
-
 import importlib
 import pkgutil
 import re

@@ -1,7 +1,5 @@
 """The notebooks can be read in the repository. The build of the documentation runs them."""
 
-from __future__ import annotations
-
 import json
 import re
 from pathlib import Path

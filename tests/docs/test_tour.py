@@ -1,7 +1,5 @@
 """`make demo` tells its story from the files of the tour, which begins with those of the README."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 import sys

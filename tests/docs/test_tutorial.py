@@ -3,8 +3,6 @@
 `.ci/distributions.py` follows the tutorial with only the wheel and pytest.
 """
 
-from __future__ import annotations
-
 import re
 import subprocess
 import sys

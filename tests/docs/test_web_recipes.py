@@ -1,17 +1,13 @@
 """What the pages on web frameworks and progress advise works for the services that they show."""
 
-from __future__ import annotations
-
 import os
 import subprocess
-from typing import TYPE_CHECKING, Final
+from pathlib import Path
+from typing import Final
 
 import pytest
 from fragments import file_of
 from sessions import ENVIRONMENT, PYTEST, plugin_options
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 pytestmark = pytest.mark.process
 

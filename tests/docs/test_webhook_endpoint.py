@@ -1,10 +1,9 @@
 """The endpoint of the page on webhooks, under requests that its page does not send."""
 
-from __future__ import annotations
-
 import hmac
+from collections.abc import AsyncIterator
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 import httpx
 import pytest
@@ -12,9 +11,6 @@ from fragments import blocks, define
 from lives import process, simulated
 
 from effactor import Do, free_wait_for_signal, program
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator
 
 [CODE] = [block for block in blocks("durable/signals.md", "python") if "def signed_body" in block]
 GUIDE: Final = define(CODE)

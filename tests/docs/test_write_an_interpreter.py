@@ -1,7 +1,5 @@
 """The page "Write an interpreter" lists exactly the operations that `step` can offer."""
 
-from __future__ import annotations
-
 import inspect
 import re
 from importlib import import_module

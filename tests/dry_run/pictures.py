@@ -1,15 +1,12 @@
 """Read the pictures of a trace back: each row, with the headings of the sections around it."""
 
-from __future__ import annotations
-
 import json
 import re
+from collections.abc import Iterator
 from html.parser import HTMLParser
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
-
     from effactor.traces import Trace
 
 Row = tuple[tuple[str, ...], Any]

@@ -1,6 +1,6 @@
 """The dry run's answers: which stub counts, and what it means."""
 
-from __future__ import annotations
+from __future__ import annotations  # noqa: TID251 - these tests cover users who write it
 
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass

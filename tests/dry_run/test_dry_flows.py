@@ -1,7 +1,5 @@
 """A dry run of a flow asks no agent: each answers what the user says, or the zero of its type."""
 
-from __future__ import annotations
-
 import functools
 from typing import Any
 

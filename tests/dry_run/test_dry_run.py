@@ -1,7 +1,5 @@
 """The dry run: every operation is recorded and none is performed."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from functools import partial

@@ -1,7 +1,5 @@
 """The pictures of a dry run show what has gone wrong, and what was done about it."""
 
-from __future__ import annotations
-
 import re
 from html import unescape
 from uuid import UUID

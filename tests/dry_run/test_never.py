@@ -1,11 +1,10 @@
 """A dry run invents no event: a signal without an answer, and the answer `never()`."""
 
-from __future__ import annotations
-
 import asyncio
 import math
+from collections.abc import AsyncIterator, Callable
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
@@ -41,9 +40,6 @@ from effactor.interpreters import dry_run, simulate
 from effactor.programs import never
 from effactor.traces import Trace
 
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Callable
-
 
 @dataclass(frozen=True)
 class Offer(Message[str]):
@@ -51,7 +47,7 @@ class Offer(Message[str]):
 
 
 @dataclass(frozen=True)
-class Track(Message[str]):
+class Track(Message[list[str]]):
     pass
 
 

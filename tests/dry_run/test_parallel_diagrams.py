@@ -1,7 +1,5 @@
 """The Mermaid diagram of a dry run draws branches as parallel."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

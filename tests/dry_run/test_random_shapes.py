@@ -4,15 +4,14 @@ Each step tells a number of its own, and we know from the program's text which s
 Each program with a cleanup counts its starts. A dry run with plain fibers is the reference.
 """
 
-from __future__ import annotations
-
 import re
 from collections import Counter
+from collections.abc import Callable
 from random import Random
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
-from dry_run.pictures import drawn_in_html, drawn_in_json, drawn_in_mermaid, drawn_in_tree
+from dry_run.pictures import Row, drawn_in_html, drawn_in_json, drawn_in_mermaid, drawn_in_tree
 from effort import seeds
 
 from effactor import (
@@ -33,17 +32,11 @@ from effactor.coordination import Limit, Semaphore
 from effactor.interpreters import dry_run
 from effactor.programs import acquire_release, first_success, scoped
 from effactor.schedules import recurs
+from effactor.traces import Trace
 from effactor.traces._record import describe_record
 from effactor_interpreters.dry_run.shape_fiber import ShapeFiber
 from effactor_interpreters.fibers import fiber
 from effactor_interpreters.fibers.fiber import Fiber
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from dry_run.pictures import Row
-
-    from effactor.traces import Trace
 
 SHOP: ActorRef[Any] = ActorRef.at("/shop")
 AT_THE_END = "release at the end of the scope"

@@ -1,7 +1,5 @@
 """A dry run draws its timeouts, retries, permits, forks and cleanups, even if they did not run."""
 
-from __future__ import annotations
-
 import json
 import pickle
 import re

@@ -1,7 +1,5 @@
 """The dry run of `stash` and `schedule_once`: recorded, and nothing is told."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

@@ -1,7 +1,5 @@
 """In a dry run, an actor that the program has stopped does not reply, as in other interpreters."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Any, Literal
 

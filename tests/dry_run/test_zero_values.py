@@ -1,6 +1,6 @@
 """Zero values of types."""
 
-from __future__ import annotations
+from __future__ import annotations  # noqa: TID251 - these tests cover users who write it
 
 import collections.abc
 from collections import deque
@@ -34,8 +34,8 @@ from effactor_interpreters.dry_run.zero_values import NO_ZERO, zero
 
 T = TypeVar("T")
 Sku = NewType("Sku", str)
-Numbers = TypeAliasType("Numbers", list[int])
-Pairs = TypeAliasType("Pairs", tuple[T, T], type_params=(T,))
+Numbers = TypeAliasType("Numbers", list[int])  # noqa: UP040
+Pairs = TypeAliasType("Pairs", tuple[T, T], type_params=(T,))  # noqa: UP040
 
 
 class Color(Enum):

@@ -4,18 +4,11 @@ On SQLite, the unit is ten instructions of its virtual machine, which is about t
 On Postgres, it is a row or a page that is read from a table or an index.
 """
 
-from __future__ import annotations
+from typing import Final, NamedTuple
 
-from typing import TYPE_CHECKING, Final, NamedTuple, TypeVar
-
+from effactor_interpreters.storage.database import Database
 from effactor_interpreters.storage.sqlite.database import SqliteDatabase
-from effactor_interpreters.storage.transactions import execute
-
-if TYPE_CHECKING:
-    from effactor_interpreters.storage.database import Database
-    from effactor_interpreters.storage.transactions import Transaction
-
-A = TypeVar("A")
+from effactor_interpreters.storage.transactions import Transaction, execute
 
 _INSTRUCTIONS_PER_UNIT: Final = 10
 # These functions are behind the views `pg_stat_xact_*`, and are up to date within a transaction.
@@ -44,7 +37,7 @@ class WorkMeter:
         if isinstance(self._database, SqliteDatabase):
             await self._database.transact(lambda db: db.set_progress_handler(self._count, 1))
 
-    def measure(self, transaction: Transaction[A]) -> Transaction[A]:
+    def measure[A](self, transaction: Transaction[A]) -> Transaction[A]:
         """Run *transaction*, and note the work of each of its statements."""
         try:
             statement = next(transaction)

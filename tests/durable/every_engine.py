@@ -1,18 +1,14 @@
 """Run one test of durable runs on each engine. To add an engine, add it to `ENGINES`."""
 
-from __future__ import annotations
-
 import asyncio
-from typing import TYPE_CHECKING, Any
+from collections.abc import Callable, Coroutine
+from typing import Any
 
 import pytest
 from lives import FIRST_ORDER, FURTHER_ORDERS, Engine, run_in_orders
 
-if TYPE_CHECKING:
-    from collections.abc import Callable, Coroutine
-
-    EngineTest = Callable[[Engine], Coroutine[Any, Any, None]]
-    CollectedTest = Callable[[str, tuple[int, ...], pytest.FixtureRequest], None]
+type EngineTest = Callable[[Engine], Coroutine[Any, Any, None]]
+type CollectedTest = Callable[[str, tuple[int, ...], pytest.FixtureRequest], None]
 
 ENGINES: dict[str, Callable[[pytest.FixtureRequest], Engine]] = {
     "simulated": lambda _: Engine("shop.db", {}, id="r"),

@@ -5,8 +5,6 @@ cover a new hidden place or a new kind of failure, add a line there. To cover a 
 to the function that collects the texts of its interpreter.
 """
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import logging
@@ -14,10 +12,11 @@ import threading
 import traceback
 import warnings
 from collections import OrderedDict, deque
+from collections.abc import Callable, Generator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from functools import partial
-from typing import TYPE_CHECKING, Any, NamedTuple, override
+from typing import Any, NamedTuple, override
 from urllib.parse import unquote
 
 import attrs
@@ -44,9 +43,6 @@ from effactor import (
     virtual,
 )
 from effactor.programs import Again, checkpoint, free_progress, free_run_child
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Generator
 
 MARK = "Zq7xKw93vTb5Lm2R"
 _PIECE = 8  # a text that is cut off may show only the start of the mark

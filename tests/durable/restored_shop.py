@@ -5,16 +5,22 @@ directions: an invoice with two keys is charged twice, and a key with two invoic
 invoice uncharged.
 """
 
-from __future__ import annotations
-
 import asyncio
 import sqlite3
-from contextlib import AsyncExitStack, asynccontextmanager, closing, nullcontext, suppress
+from collections.abc import AsyncGenerator, Awaitable, Callable
+from contextlib import (
+    AbstractAsyncContextManager,
+    AsyncExitStack,
+    asynccontextmanager,
+    closing,
+    nullcontext,
+    suppress,
+)
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 from functools import partial
 from random import Random
-from typing import TYPE_CHECKING, Any, Final, Protocol
+from typing import Any, Final, Protocol
 
 from lives import SERVICE, engine_of
 from waiting import until
@@ -43,10 +49,6 @@ from effactor_interpreters.runtime.persistence.stores import stores_of
 from effactor_interpreters.runtime.system.actor_system import system_of
 from effactor_interpreters.storage.sqlite.database import SqliteDatabase
 from effactor_interpreters.storage.transactions import execute
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator, Awaitable, Callable
-    from contextlib import AbstractAsyncContextManager
 
 CALLS: Final[list[tuple[str, str]]] = []
 """The provider's ledger: the invoice and the idempotency key of each call."""

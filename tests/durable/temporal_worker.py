@@ -4,14 +4,13 @@ It prints the number of a round where it is worth killing. In an even round that
 child that holds a permit. In an odd one it is between a handler's commit and its reminder's start.
 """
 
-from __future__ import annotations
-
 import asyncio
 import sys
+from collections.abc import Generator
 from contextlib import contextmanager
 from datetime import timedelta
 from functools import partial, partialmethod
-from typing import TYPE_CHECKING, Any
+from typing import Any
 from unittest.mock import patch
 
 from lives import Book, Note
@@ -38,9 +37,6 @@ from effactor.durable import Durable
 from effactor.programs import step_attempt
 from effactor_interpreters.durable.system_runs import OpenDurable
 from effactor_interpreters.durable.temporal import workflow
-
-if TYPE_CHECKING:
-    from collections.abc import Generator
 
 ROOM = Limit("room", 3)
 VISITS = virtual(Book, "visits")

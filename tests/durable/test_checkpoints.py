@@ -3,19 +3,19 @@
 This file cannot move: one test pins a key that depends on the name of its module.
 """
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
-from typing import TYPE_CHECKING, Any, cast
+from pathlib import Path
+from typing import Any, cast
 
 import pytest
 from durable.every_engine import on_engines
 from format_6 import starting_in_format_6
 from lives import DAY, Book, BusyError, Engine, Note, as_main, life, process, simulated, ticking
-from postgres_node import with_search_path
+from postgres_node import PostgresNode, with_search_path
 from temporal_servers import connected
 from waiting import until
 
@@ -35,6 +35,7 @@ from effactor import (
     virtual,
 )
 from effactor._internal.arguments import import_optional
+from effactor.actors import MiddlewareContext, Next
 from effactor.agents import AgentActor, Task
 from effactor.durable import Durable
 from effactor.errors import RunStuck, StoreFailed
@@ -48,16 +49,8 @@ from effactor_interpreters.durable.sql.crash_isolation import (
     SUSPECT_CRASHES,
 )
 from effactor_interpreters.durable.sql.replica_leases import ServerLease
+from effactor_interpreters.storage.checkpoints import CheckpointRow
 from effactor_interpreters.storage.transactions import execute
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
-    from pathlib import Path
-
-    from postgres_node import PostgresNode
-
-    from effactor.actors import MiddlewareContext, Next
-    from effactor_interpreters.storage.checkpoints import CheckpointRow
 
 asyncpg = import_optional("these tests", "asyncpg", "asyncpg", "postgres")
 

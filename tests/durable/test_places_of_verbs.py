@@ -1,13 +1,11 @@
 """Each verb is wherever it is needed. See "Add a verb of durable runs" in CONTRIBUTING.md."""
 
-from __future__ import annotations
-
-from inspect import signature
 from typing import Any, Final, get_args, get_type_hints
 from unittest.mock import AsyncMock
 
 import pytest
 
+from effactor._internal.lazy_annotations import signature
 from effactor.cli._runs import runs
 from effactor.durable import Durable, DurableClient, ui
 from effactor_interpreters.durable.engine import Engine

@@ -4,14 +4,10 @@ The test sends its messages at once. The actor "a" passes each message on to "b"
 each fault at each moment, so it has none of the rules by which the simulator offers fewer.
 """
 
-from __future__ import annotations
-
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import cache
-from typing import TYPE_CHECKING, Final, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
+from typing import Final, NamedTuple
 
 LASTING: Final = 10
 

@@ -1,7 +1,6 @@
 """For each kind of fault a program that it breaks, and one that it does not."""
 
-from __future__ import annotations
-
+from collections.abc import Callable
 from dataclasses import dataclass
 from datetime import timedelta
 from functools import partial
@@ -30,8 +29,6 @@ from effactor.faults import Faults
 from effactor.programs import buggify
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
     from effactor.interpreters import Simulation
 
 

@@ -1,13 +1,12 @@
 """A budget bounds the faults of a run; what no system survives is not offered; a core heals."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess
 import sys
+from collections.abc import Callable
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from faults.programs import Account, Add, Get, Teller, moving, telling
@@ -30,9 +29,6 @@ from effactor import (
 from effactor.errors import AskFailed, Violation
 from effactor.faults import Faults, Situation, crash, minority_of, slow
 from effactor.interpreters import Simulation, explore, replay, simulate
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 KINDS = ("crash", "restart", "pause", "slow", "drop", "duplicate", "delay", "reorder")
 EVERYTHING: dict[str, Any] = dict.fromkeys((*KINDS, "partition", "clock"), True)

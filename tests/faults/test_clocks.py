@@ -1,27 +1,32 @@
 """An actor with a wrong clock has one time of its own: what it reads agrees with its timers."""
 
-from __future__ import annotations
-
 import asyncio
 import datetime as dt
 import time
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from effactor import Actor, AfterIdle, Do, Message, free_ask, free_now, free_sleep, handler, program
+from effactor import (
+    Actor,
+    ActorRef,
+    AfterIdle,
+    Do,
+    Message,
+    free_ask,
+    free_now,
+    free_sleep,
+    handler,
+    program,
+)
 from effactor.errors import AskTimeout
 from effactor.faults import Faults
 from effactor.faults import clock as wrong_clock
-from effactor.interpreters import explore, simulate
+from effactor.interpreters import Simulation, explore, simulate
 from effactor_interpreters.simulation.world.actor_clocks import LocalClock
-
-if TYPE_CHECKING:
-    from effactor import ActorRef
-    from effactor.interpreters import Simulation
 
 DRIFTS = (0.5, -0.5, 0.1, 3.0)
 

@@ -1,17 +1,12 @@
 """What each order of delivery permits, exactly."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
 from effactor import Actor, ActorRef, Do, free_ask, free_tell, handler, program
 from effactor.faults import Faults
-from effactor.interpreters import explore, replay, simulate
-
-if TYPE_CHECKING:
-    from effactor.interpreters import Simulation
+from effactor.interpreters import Simulation, explore, replay, simulate
 
 
 class Log(Actor[str]):

@@ -1,23 +1,17 @@
 """A fault excuses only the errors that a fault can cause."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import threading
+from collections.abc import Callable
 from functools import partial
-from typing import TYPE_CHECKING, NoReturn
+from typing import NoReturn
 
 import pytest
 from simulation.nodes import Node
 
 from effactor.errors import AskFailed, StoreFailed
-from effactor.interpreters import simulate
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor.interpreters import Simulation
+from effactor.interpreters import Simulation, simulate
 
 
 def caused(error: Exception, cause: Exception) -> Exception:

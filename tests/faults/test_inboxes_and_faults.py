@@ -1,8 +1,7 @@
 """What waits in an inbox of its own takes the same faults as what is on its way."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Any
+from collections.abc import Callable
+from typing import Any
 
 import pytest
 from faults.programs import Account, Add
@@ -21,14 +20,8 @@ from effactor import (
     program,
 )
 from effactor.errors import AskFailed, AskLost, AskTimeout
-from effactor.faults import Faults, delay, drop, duplicate, partition, reorder
-from effactor.interpreters import explore, replay, simulate
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor.faults import Fault
-    from effactor.interpreters import Simulation
+from effactor.faults import Fault, Faults, delay, drop, duplicate, partition, reorder
+from effactor.interpreters import Simulation, explore, replay, simulate
 
 # The first has no inbox: all must do as it does.
 MAILBOXES = (

@@ -1,7 +1,5 @@
 """Each kind of fault breaks a program that did not expect it, and spares one that did."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,9 +1,8 @@
 """An ask whose message or reply is lost waits for its timeout. Without one, it raises `AskLost`."""
 
-from __future__ import annotations
-
 import asyncio
-from typing import TYPE_CHECKING, Any, Final
+from collections.abc import Awaitable, Callable
+from typing import Any, Final
 
 import pytest
 
@@ -12,9 +11,6 @@ from effactor.actors import CancellationToken
 from effactor.errors import AskLost, AskTimeout
 from effactor.faults import Faults
 from effactor.interpreters import Simulation, explore
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
 
 pytestmark = pytest.mark.search
 

@@ -1,19 +1,14 @@
 """Inside `sim.no_faults()`, the search injects nothing."""
 
-from __future__ import annotations
-
 from contextlib import nullcontext, suppress
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
 from effactor import Actor, faults, free_ask
 from effactor.faults import Faults
-from effactor.interpreters import explore, replay, simulate
+from effactor.interpreters import Simulation, explore, replay, simulate
 from effactor.programs import buggify
-
-if TYPE_CHECKING:
-    from effactor.interpreters import Simulation
 
 pytestmark = pytest.mark.search
 

@@ -1,21 +1,16 @@
 """A budget parts actors into groups: all ways of a few, drawn ones of many."""
 
-from __future__ import annotations
-
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from faults.programs import Add, electing
 
 from effactor import Actor, ActorRef, Do, free_tell, gather, handler, program
 from effactor.faults import Faults, minority_of
-from effactor.interpreters import explore, replay, simulate
+from effactor.interpreters import Simulation, explore, replay, simulate
 from effactor_interpreters.simulation.events.events import SimulatedEvent
 from effactor_interpreters.simulation.faults.events import NetworkPartition, splits
-
-if TYPE_CHECKING:
-    from effactor.interpreters import Simulation
 
 
 class Gossip(Actor[str | Add]):

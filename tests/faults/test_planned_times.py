@@ -1,19 +1,14 @@
 """A fault that is planned with `at=` waits until its actor has started."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Callable
 from functools import partial
-from typing import TYPE_CHECKING
 
 import pytest
 
 from effactor import Actor, free_now, free_sleep
 from effactor.faults import Fault, Faults, clock, crash, partition, pause, restart, slow
 from effactor.interpreters import Simulation, explore, replay, simulate
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 KINDS = [restart, pause, crash, slow, partial(clock, skew=60)]
 

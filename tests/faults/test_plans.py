@@ -1,9 +1,8 @@
 """Planned faults happen at their places, in any case; wrong ones are refused."""
 
-from __future__ import annotations
-
 import asyncio
-from typing import TYPE_CHECKING, Any
+from collections.abc import Callable
+from typing import Any
 
 import pytest
 from faults.programs import (
@@ -59,9 +58,6 @@ from effactor.faults import (
 )
 from effactor.interpreters import Simulation, explore, replay, simulate
 from effactor.programs import buggify
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 
 def adds(number: int) -> Callable[[Simulation], Any]:

@@ -1,35 +1,29 @@
 """The random faults of a search fall anywhere in a run, and each kind gets its share."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import subprocess
 import sys
 from collections import Counter
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, override
+from typing import Any, override
 
 import pytest
 
 from effactor import Actor, ActorRef, free_call
 from effactor.faults import Faults
 from effactor.interpreters import Simulation, explore, replay
-from effactor_interpreters.simulation.choices.script import default
+from effactor_interpreters.simulation.choices.script import RecordedFault, default
+from effactor_interpreters.simulation.events.events import SimulatedEvent
 from effactor_interpreters.simulation.exploration.trials import Trials
 from effactor_interpreters.simulation.sandbox.guard import guarded
 from effactor_interpreters.simulation.scenario.arguments import as_scenario
 from effactor_interpreters.simulation.stepping.simulated_world import running_world
 from effactor_interpreters.simulation.strategies.stalling import Stalling
 from effactor_interpreters.simulation.strategies.timeline import Timeline
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-
-    from effactor_interpreters.simulation.choices.script import RecordedFault
-    from effactor_interpreters.simulation.events.events import SimulatedEvent
 
 pytestmark = pytest.mark.search
 

@@ -1,23 +1,17 @@
 """What each fault touches if it may hit one actor: the table in the page, line by line."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
-from effactor import Actor, ActorRef, Message, Terminated, free_ask, free_call, handler, program
+from effactor import Actor, ActorRef, Do, Message, Terminated, free_ask, free_call, handler, program
 from effactor.faults import Faults
-from effactor.interpreters import explore, simulate
+from effactor.interpreters import Simulation, explore, simulate
 from effactor.programs import buggify
 from effactor_interpreters.simulation.sandbox.guard import guarded
-
-if TYPE_CHECKING:
-    from effactor import Do
-    from effactor.interpreters import Simulation
 
 
 @dataclass(frozen=True)

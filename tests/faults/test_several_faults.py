@@ -1,25 +1,19 @@
 """Faults can happen together, and "all schedules tried" covers each of their combinations."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from contextlib import AsyncExitStack
 from itertools import combinations
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from faults.brute_force import LASTING, Outcome, Receipt, outcomes
 
-from effactor import Actor, ActorRef, ActorSystem, free_sleep, program
+from effactor import Actor, ActorRef, ActorSystem, Do, free_sleep, program
 from effactor.durable import Durable
 from effactor.faults import Faults
-from effactor.interpreters import explore, replay
+from effactor.interpreters import Simulation, explore, replay
 from effactor_interpreters.simulation.stepping.simulated_world import running_world
-
-if TYPE_CHECKING:
-    from effactor import Do
-    from effactor.interpreters import Simulation
 
 pytestmark = pytest.mark.search
 

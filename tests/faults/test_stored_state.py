@@ -1,10 +1,9 @@
 """Faults hit virtual actors, and the store of a simulation survives them."""
 
-from __future__ import annotations
-
 import asyncio
 import sqlite3
-from typing import TYPE_CHECKING, Any
+from pathlib import Path
+from typing import Any
 
 import pytest
 
@@ -12,9 +11,6 @@ from effactor import Actor, ActorStopped, ActorSystem, SendOptions, VirtualActor
 from effactor.faults import Faults
 from effactor.interpreters import Simulation, explore, simulate
 from effactor_interpreters.runtime.system.actor_system import system_of
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 
 class Cart(Actor[int], persistent=None):

@@ -1,18 +1,13 @@
 """A verdict says under which conditions it holds, and how much really went wrong."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from faults.programs import Account, Add, Sender, moving, retrying, telling
 
 from effactor import free_tell, pure
 from effactor.faults import Faults, crash, drop
-from effactor.interpreters import explore
-
-if TYPE_CHECKING:
-    from effactor.interpreters import Simulation
+from effactor.interpreters import Simulation, explore
 
 
 def tells(sim: Simulation) -> None:

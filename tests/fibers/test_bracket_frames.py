@@ -1,7 +1,5 @@
 """A `bracket` has its own kind of frame, which each reader of frames must treat like `ensure`."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 import pytest

@@ -1,12 +1,10 @@
 """Cleanups without `Durable`: what becomes of their errors, and of the forks around them."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import pickle
 from collections.abc import Callable
-from typing import Any, Never, TypeAlias
+from typing import Any, Never
 
 import pytest
 from common import Broken, Lost, cleanup_errors, log
@@ -41,10 +39,10 @@ from effactor.middleware import RetryMiddleware
 from effactor.programs import acquire_release, first_success, never
 from effactor.streams import stream_of
 
-AnyProgram: TypeAlias = Program[Any, Any]
-Ending: TypeAlias = Callable[[Exception], AnyProgram]
+type AnyProgram = Program[Any, Any]
+type Ending = Callable[[Exception], AnyProgram]
 """Makes a program that ends with an error."""
-Guard: TypeAlias = Callable[[AnyProgram, AnyProgram], AnyProgram]
+type Guard = Callable[[AnyProgram, AnyProgram], AnyProgram]
 """Gives a program a cleanup."""
 
 
@@ -148,7 +146,7 @@ def by_lost_race(value: AnyProgram) -> AnyProgram:
     return race(value, free_sleep(2).then(pure("won")))
 
 
-Interrupt: TypeAlias = Callable[[AnyProgram], AnyProgram]
+type Interrupt = Callable[[AnyProgram], AnyProgram]
 WITHOUT_A_WINNER: list[Interrupt] = [
     by_timeout,
     by_failed_gather,

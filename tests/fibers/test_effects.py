@@ -1,7 +1,5 @@
 """What effects and services mean, in every world: levels, handlers' programs, failures."""
 
-from __future__ import annotations
-
 import asyncio
 import traceback
 from abc import ABC, abstractmethod

@@ -1,9 +1,8 @@
 """The engine's synchronous core: stack safety, tracebacks, and `run_free` on its own."""
 
-from __future__ import annotations
-
 import traceback
-from typing import TYPE_CHECKING, Any, TypeAlias
+from collections.abc import Callable
+from typing import Any
 
 import pytest
 from hypothesis import given
@@ -30,11 +29,8 @@ from effactor import (
 from effactor import programs as operations
 from effactor.errors import Failed, NoInterpreter, UnhandledEffect
 
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-AnyProgram: TypeAlias = Program[Any, Any, Any]
-Function: TypeAlias = "Callable[[Any], AnyProgram]"
+type AnyProgram = Program[Any, Any, Any]
+type Function = Callable[[Any], AnyProgram]
 
 MILLION = 1_000_000
 

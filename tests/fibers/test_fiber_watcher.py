@@ -1,24 +1,19 @@
 """A fiber tells its watcher where it is, so that warnings can name the user's line."""
 
-from __future__ import annotations
-
 import asyncio
 import inspect
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
 from effactor import Actor, Do, free_ask, free_call, program, pure, run_free
-from effactor.interpreters import dry_run, simulate
+from effactor.interpreters import Simulation, dry_run, simulate
 from effactor_interpreters.fibers.diagnosis.fiber_watcher import (
     FiberWatcher,
     open_watchers,
     running_fibers,
 )
 from effactor_interpreters.fibers.diagnosis.source_lines import line_of_operation
-
-if TYPE_CHECKING:
-    from effactor.interpreters import Simulation
 
 
 @program

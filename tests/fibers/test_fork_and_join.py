@@ -1,14 +1,14 @@
 """Forks, in every world."""
 
-from __future__ import annotations
-
 import asyncio
 import copy
 import gc
 import pickle
 import sys
+from collections.abc import Callable
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from types import FrameType
+from typing import Any
 
 import pytest
 from common import Broken, cleanup_errors, log
@@ -45,10 +45,6 @@ from effactor.coordination import Deferred, Semaphore
 from effactor.errors import Deadlock, FiberInterrupted
 from effactor.interpreters import Simulation, dry_run, explore, replay, simulate
 from effactor.programs import Fiber, never
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from types import FrameType
 
 
 def say(word: Any) -> Program[None]:

@@ -1,7 +1,5 @@
 """An error tells the path it took: blocks, operations, programs and actors."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import pickle

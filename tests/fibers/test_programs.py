@@ -1,7 +1,5 @@
 """What programs mean, in every world: operations, failures, finalizers, interrupts."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """`move_to_front` changes the order only for a fiber that was just woken behind others."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,9 +1,8 @@
 """`NoInterpreter` ends the whole run: nothing in the program turns it into a result."""
 
-from __future__ import annotations
-
 import traceback
-from typing import TYPE_CHECKING, Any
+from collections.abc import Callable
+from typing import Any
 
 import pytest
 from every_interpreter import Interpreter, dry, durable, live, simulation
@@ -32,9 +31,6 @@ from effactor.errors import NoInterpreter
 from effactor.interpreters import step
 from effactor.programs import Now, Operation, first_success, never
 from effactor.streams import stream_of
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 
 class Unsupported(Operation[None]):

@@ -1,7 +1,5 @@
 """Resources and interrupts, in every world: what must happen however a program ends."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import logging

@@ -1,7 +1,5 @@
 """`step` offers the timeout of an ask as a sleep."""
 
-from __future__ import annotations
-
 import math
 from typing import Any
 

@@ -1,7 +1,5 @@
 """`step`: running a program by hand."""
 
-from __future__ import annotations
-
 import asyncio
 from dataclasses import dataclass
 from typing import Any, Never

@@ -7,8 +7,6 @@
 # pyright: reportUnknownMemberType=false
 # pyright: reportUnknownVariableType=false
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Callable

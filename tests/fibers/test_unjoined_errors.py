@@ -1,15 +1,14 @@
 """The errors of forks that nobody joins, while their scope continues and when it ends."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import logging
 import threading
 import weakref
+from collections.abc import Iterator
 from functools import partial
 from itertools import product
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from common import Broken
@@ -24,9 +23,6 @@ from effactor.interpreters import Simulation, explore, simulate
 from effactor_interpreters.fibers import unjoined_errors
 from effactor_interpreters.fibers.diagnosis.exception_notes import LOG
 from effactor_interpreters.fibers.unjoined_errors import MAX_DEFECTS
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
 
 LOGGED = "a fork failed, and no program joined it"
 HOLDS = ["dropped", "kept", "in a cycle", "collected"]

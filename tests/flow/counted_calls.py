@@ -1,14 +1,9 @@
 """Count the work that something takes: unlike time it is the same on every machine."""
 
-from __future__ import annotations
-
 import sys
-from typing import TYPE_CHECKING
+from collections.abc import Callable
 
 from effactor_interpreters.simulation.exploration.trials import without_gc
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 
 def calls_in(function: Callable[[], object]) -> int:

@@ -9,15 +9,14 @@ One draw of bytes makes a whole flow, as a recipe: each byte chooses a node, or 
 make the simplest flows, so Hypothesis shrinks them well.
 """
 
-from __future__ import annotations
-
 import asyncio
-from typing import TYPE_CHECKING, Any, Final
+from collections.abc import Callable
+from typing import Any, Final
 from zlib import crc32
 
 from hypothesis import strategies as st
 
-from effactor import free_sleep
+from effactor import Program, free_sleep
 from effactor import pure as answering
 from effactor.agents import AgentActor
 from effactor.flow import (
@@ -35,11 +34,6 @@ from effactor.flow import (
     race,
     zip_all,
 )
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor import Program
 
 AnyFlow = Flow[Any, Any]
 _QUORUM: Any = QuorumResult  # to a checker its answers would have no known type

@@ -1,19 +1,15 @@
 """What runs beside a flow never changes its answer, is awaited, and fails into the log."""
 
-from __future__ import annotations
-
 import logging
 import math
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from flow.workers import Job, log, run
+from worlds import World
 
 from effactor.errors import Timeout
 from effactor.flow import Continue, Done, Flow, agent, loop, pure, race
-
-if TYPE_CHECKING:
-    from worlds import World
 
 a = agent(Job("a"))
 b = agent(Job("b", 1))

@@ -1,7 +1,5 @@
 """Types that cannot fit are found before a flow runs, and nothing else is."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Coroutine, Iterable
 from types import GenericAlias, new_class
 from typing import Annotated, Any, Literal, NewType, Protocol, TypedDict, TypeVar

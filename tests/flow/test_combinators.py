@@ -1,7 +1,5 @@
 """What each way to combine flows means, in every world."""
 
-from __future__ import annotations
-
 import asyncio
 import copy
 import pickle

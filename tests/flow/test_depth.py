@@ -1,17 +1,17 @@
 """No flow is too deep, and no loop too long: nothing recurses."""
 
-from __future__ import annotations
-
 import functools
 import pickle
 import sys
-from typing import TYPE_CHECKING, Any
+from collections.abc import Callable
+from typing import Any
 
 import pytest
 from flow.flows import hangs, same
 from flow.workers import Job, log, run
-from worlds import in_one_of_each
+from worlds import World, in_one_of_each
 
+from effactor import ActorSystem
 from effactor.flow import (
     Continue,
     Done,
@@ -24,13 +24,6 @@ from effactor.flow import (
     pure,
     race,
 )
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from worlds import World
-
-    from effactor import ActorSystem
 
 pytestmark = pytest.mark.search
 

@@ -1,7 +1,5 @@
 """A dry run of a flow lists the function of an `and_then`, and does not call it."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -3,8 +3,6 @@
 # What a wrong call returns has no type, and neither has the lambda that makes it.
 # pyright: reportUnknownLambdaType=false, reportUnknownMemberType=false
 
-from __future__ import annotations
-
 import pickle
 from typing import Any, Protocol
 

@@ -1,8 +1,7 @@
 """The laws of flows, for flows drawn at random; and that all worlds agree about each flow."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Any
+from collections.abc import Callable
+from typing import Any
 
 import pytest
 from effort import scaled
@@ -25,8 +24,9 @@ from flow.flows import (
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from returns.result import Result, Success
-from worlds import WORLDS
+from worlds import WORLDS, World
 
+from effactor import ActorSystem
 from effactor.flow import (
     Continue,
     Done,
@@ -41,16 +41,8 @@ from effactor.flow import (
     race,
     zip_all,
 )
-from effactor.interpreters import explore
+from effactor.interpreters import Simulation, explore
 from effactor_interpreters.runtime.system.actor_system import system_of
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from worlds import World
-
-    from effactor import ActorSystem
-    from effactor.interpreters import Simulation
 
 LIVE, QUEUED, _, SIMULATED, SIMULATED_OTHERWISE = WORLDS
 

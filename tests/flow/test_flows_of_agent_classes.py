@@ -1,16 +1,11 @@
 """One flow of agent classes and a function: an `AgentSystem` runs it, and it is saved and drawn."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from worlds import World
 
 from effactor import ActorSystem
 from effactor.agents import AgentActor, AgentSystem
 from effactor.flow import agent, at_least, from_dict, to_dict, to_mermaid
 from effactor.flow.quorum import QuorumResult
-
-if TYPE_CHECKING:
-    from worlds import World
 
 
 class Train(AgentActor[str, int]):

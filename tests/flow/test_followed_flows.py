@@ -1,17 +1,16 @@
 """Following a flow changes nothing: all of it is executed, once, and each task has its events."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from effort import scaled
 from flow.flows import AnyFlow, flows, told
 from flow.workers import Job, log
 from hypothesis import given, settings
-from worlds import in_one_of_each
+from worlds import World, in_one_of_each
 
-from effactor.agents import AgentSystem
+from effactor import ActorSystem
+from effactor.agents import AgentSystem, TaskEvent
 from effactor.flow import (
     Done,
     Flow,
@@ -23,12 +22,6 @@ from effactor.flow import (
     race,
     zip_all,
 )
-
-if TYPE_CHECKING:
-    from worlds import World
-
-    from effactor import ActorSystem
-    from effactor.agents import TaskEvent
 
 ENDS = {"task_completed", "task_failed", "task_cancelled"}
 

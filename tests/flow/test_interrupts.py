@@ -1,15 +1,15 @@
 """A flow that has lost a race, or is late, is interrupted at once, and nothing is left of it."""
 
-from __future__ import annotations
-
 import asyncio
 import math
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from effort import SEED, scaled
 from flow.workers import Job, check_ends, log, run
+from worlds import World
 
+from effactor import ActorSystem
 from effactor.errors import Timeout
 from effactor.flow import (
     Continue,
@@ -25,11 +25,6 @@ from effactor.flow import (
 )
 from effactor.interpreters import Simulation, explore
 from effactor_interpreters.runtime.system.actor_system import system_of
-
-if TYPE_CHECKING:
-    from worlds import World
-
-    from effactor import ActorSystem
 
 a = agent(Job("a"))
 one = agent(Job("one", 1))

@@ -1,7 +1,5 @@
 """Every flow has a picture, and it is the same whichever form the flow was read from."""
 
-from __future__ import annotations
-
 from functools import reduce
 from typing import Any
 

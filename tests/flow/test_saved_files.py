@@ -1,7 +1,5 @@
 """A flow's file means the same however an editor has saved it, and YAML is version 1.2."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

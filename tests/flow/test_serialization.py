@@ -1,7 +1,5 @@
 """A flow, its dictionary, its JSON and its YAML say the same; nothing else is read."""
 
-from __future__ import annotations
-
 import json
 from functools import partial
 from types import ModuleType

@@ -1,12 +1,11 @@
 """Whatever somebody writes in place of a flow, it is a flow or a `BadFlow`, and soon."""
 
-from __future__ import annotations
-
 import json
 import re
+from collections.abc import Callable
 from contextlib import suppress
 from datetime import date
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from flow import flows as flows_module
@@ -31,9 +30,6 @@ from effactor.flow import (
 )
 from effactor.flow._serialization.documents import is_list, is_mapping
 from effactor.flow._serialization.json_yaml import check_text
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 NAMES = Registry(flows_module)
 HUGE = st.integers(20_000, 20_001).map(lambda bits: 1 << bits)

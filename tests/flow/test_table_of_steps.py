@@ -1,7 +1,5 @@
 """The manual shows how each step is written, and what it shows is true."""
 
-from __future__ import annotations
-
 import re
 from itertools import product
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Agents that do what a test says, and log it; and a way to run flows of them."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 import re

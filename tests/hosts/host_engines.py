@@ -5,8 +5,6 @@ dispatcher `"far"`, of two hosts. On real processes, the tests of one file share
 a host takes a second to start.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal

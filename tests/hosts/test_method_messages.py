@@ -4,8 +4,6 @@ The scripts also store it, because a store finds a class by its name, while a ho
 class that it cannot import.
 """
 
-from __future__ import annotations
-
 import py_compile
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """A placed actor has the keys that it would have at home, but no stored checkpoints."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from collections.abc import Awaitable, Callable

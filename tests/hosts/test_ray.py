@@ -1,7 +1,5 @@
 """What only Ray has. Tests with the mark `ray` run in the session that the first test starts."""
 
-from __future__ import annotations
-
 import asyncio
 import atexit
 import os

@@ -1,7 +1,5 @@
 """The ids of a persistent actor's messages and asks mean the same if the actor is on a host."""
 
-from __future__ import annotations
-
 import pytest
 from hosts.host_engines import engine, on_hosts
 from persistent_counter import Counter

@@ -1,7 +1,5 @@
 """Hosts whose work does not end. The rules are tested in the simulator, and the kill on engines."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import time

@@ -4,8 +4,6 @@ It prints one line for each event: `offered`, `accepted`, `handled` and `cleaned
 an item, and `started` and `stopped` with a name for the instance of an actor.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import multiprocessing

@@ -1,7 +1,5 @@
 """Handlers are ordinary asyncio code: the cell is a task like any other. Live and simulated."""
 
-from __future__ import annotations
-
 import asyncio
 import contextvars
 from typing import Any

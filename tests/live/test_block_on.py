@@ -1,7 +1,5 @@
 """`block_on` with real threads, and in the simulator. test_exit.py has the end of the process."""
 
-from __future__ import annotations
-
 import asyncio
 import concurrent.futures
 import gc
@@ -11,11 +9,12 @@ import sys
 import threading
 import time
 import weakref
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, suppress
 from contextvars import ContextVar, copy_context
 from functools import partial
-from typing import TYPE_CHECKING, Any, NoReturn, override
+from typing import Any, NoReturn, override
 from unittest import mock
 
 import pytest
@@ -44,9 +43,6 @@ from effactor_interpreters.runtime.system.actor_system import system_of
 from effactor_interpreters.runtime.threads.daemon_threads import DaemonThreads
 from effactor_interpreters.runtime.threads.dispatchers import dispatchers_of
 from effactor_interpreters.simulation.world.participants import Clients
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
 
 
 class Counter(Actor[Any], dispatcher="thread"):

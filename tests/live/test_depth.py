@@ -1,7 +1,5 @@
 """Asks within asks run on one stack, and never so deeply that Python's recursion ends."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import AsyncExitStack

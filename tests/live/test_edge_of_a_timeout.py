@@ -4,8 +4,6 @@ Steps take items and locks while the event loop is blocked across their deadline
 that each step delivers what it has taken by then, and that no other step delivers anything.
 """
 
-from __future__ import annotations
-
 import asyncio
 import queue
 import random

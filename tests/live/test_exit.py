@@ -1,17 +1,13 @@
 """The end of a synchronous process: its system shuts down, and no message vanishes."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
+from pathlib import Path
 from textwrap import dedent
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
 import pytest
 from waiting import TIMEOUT
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 pytestmark = pytest.mark.process
 

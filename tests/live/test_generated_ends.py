@@ -6,8 +6,6 @@ The oracle: nothing happens twice. If the work fits into the timeout, each accep
 Otherwise the log names the receiver of each item that is not. Each actor gets its `on_stopped`.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import subprocess

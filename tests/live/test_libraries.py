@@ -1,17 +1,13 @@
 """Libraries for asyncio work inside of handlers as in any task, in each kind of event loop."""
 
-from __future__ import annotations
-
 import asyncio
-from typing import TYPE_CHECKING, Any
+from collections.abc import Callable, Coroutine
+from typing import Any
 
 import pytest
 
 from effactor import Actor, ActorSystem, handler
 from effactor.errors import Deadlock
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Coroutine
 
 pytestmark = pytest.mark.process
 

@@ -1,7 +1,5 @@
 """The work that many asks at the same time do not cause; `benchmarks/load.py` has their times."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import weakref

@@ -1,13 +1,12 @@
 """What goes wrong where nobody waits for a reply is logged, also if nobody has set logging up."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import subprocess
 import sys
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from worlds import FakeClockLoop, World
@@ -25,9 +24,6 @@ from effactor import (
 from effactor.actors import CancellationToken
 from effactor.errors import AskTimeout
 from effactor_interpreters.runtime.system.actor_system import system_of
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
 
 PROGRAM = """
 import asyncio

@@ -4,15 +4,15 @@ Each feature is a function that performs one cycle, with its errors, and cleans 
 We count the live objects after N and after 2N cycles. N exceeds each bounded cache of the runtime.
 """
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import logging
 from collections import Counter, deque
+from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Final
+from pathlib import Path
+from typing import Any, Final
 
 import pytest
 from worlds import FakeClockLoop
@@ -59,10 +59,6 @@ from effactor.programs import Operation, never
 from effactor.topics import Subscription, free_subscribe, free_unsubscribe, topic
 from effactor_interpreters.runtime.state import system as system_state
 from effactor_interpreters.runtime.system import runs_in_memory
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Awaitable, Callable
-    from pathlib import Path
 
 CYCLES: Final = 300
 # A leak adds at least one object in each cycle. Less is noise, such as the up to 100 cancelled

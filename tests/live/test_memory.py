@@ -1,12 +1,11 @@
 """What a live system keeps in memory, and what it does not."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import weakref
+from collections.abc import Coroutine
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from worlds import FakeClockLoop
@@ -23,9 +22,6 @@ from effactor import (
     pool,
 )
 from effactor.actors import CancellationToken, stash
-
-if TYPE_CHECKING:
-    from collections.abc import Coroutine
 
 MANY = 1000
 

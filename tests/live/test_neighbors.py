@@ -3,15 +3,15 @@
 Lines of Python are counted instead of seconds, so the load of the machine does not matter.
 """
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import logging
 import pickle
 import sys
+from collections.abc import Iterator
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, override
+from types import FrameType
+from typing import Any, override
 from unittest.mock import MagicMock
 
 import pytest
@@ -24,10 +24,6 @@ from effactor.topics import Prefix, Subscription, topic
 from effactor_interpreters.runtime.system.actor_system import system_of
 from effactor_interpreters.runtime.topics.group_leases import LeaseRenewals
 from effactor_interpreters.runtime.topics.subscription_index import SubscriptionIndex
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from types import FrameType
 
 # Only the lines of this thread are counted. For a tell from another one, those are the turns of the
 # loop, whose number depends on the machine. It has a test of its own below.

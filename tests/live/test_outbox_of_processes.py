@@ -1,7 +1,5 @@
 """The outbox on a real file and on Postgres: after a kill, and between two living systems."""
 
-from __future__ import annotations
-
 import asyncio
 import subprocess
 import sys

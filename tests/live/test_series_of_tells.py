@@ -1,11 +1,10 @@
 """When `await ref.tell(...)` lets other tasks run: never early, and often enough."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Awaitable, Callable
 from functools import partial
 from itertools import cycle
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 import pytest
 
@@ -25,10 +24,7 @@ from effactor.errors import ActorStopped
 from effactor.interpreters import Simulation, explore
 from effactor.topics import free_subscribe, topic
 
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
-
-    Send = Callable[[], Awaitable[object]]
+type Send = Callable[[], Awaitable[object]]
 
 NEWS: Final = topic("news", int)
 TARGETS: Final = ("plain", "options", "bounded", "pool", "virtual", "missing", "stopped", "topic")

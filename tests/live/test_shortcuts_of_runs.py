@@ -1,7 +1,5 @@
 """A run needs the event loop only if it waits, and that changes none of its outcomes."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import sys

@@ -1,7 +1,5 @@
 """`system.serve()`: a service ends in order when its process is asked to end."""
 
-from __future__ import annotations
-
 import asyncio
 import signal
 import threading

@@ -1,21 +1,17 @@
 """A live system and its event loop: which comes first, which ends first, and which is another's."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import threading
 import warnings
 import weakref
-from typing import TYPE_CHECKING, Any
+from collections.abc import Coroutine, Iterator
+from typing import Any
 
 import pytest
 
 from effactor import Actor, ActorRef, ActorSystem
 from effactor.errors import ActorStopped
-
-if TYPE_CHECKING:
-    from collections.abc import Coroutine, Iterator
 
 log: list[str] = []
 

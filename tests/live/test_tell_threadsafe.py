@@ -1,12 +1,10 @@
 """`tell_threadsafe` waits for room in a mailbox that blocks its senders, live and simulated."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from collections.abc import Awaitable, Callable
 from functools import partial
-from typing import Any, TypeAlias
+from typing import Any
 
 import anyio.to_thread
 import pytest
@@ -17,8 +15,8 @@ from effactor.errors import ActorStopped, Deadlock, MailboxFull
 from effactor.interpreters import Simulation, simulate
 from effactor_interpreters.runtime.threads import from_threads
 
-Scenario: TypeAlias = Callable[[ActorSystem], Awaitable[None]]
-Run: TypeAlias = Callable[[Scenario], None]
+type Scenario = Callable[[ActorSystem], Awaitable[None]]
+type Run = Callable[[Scenario], None]
 
 
 class Gated(Actor[int]):

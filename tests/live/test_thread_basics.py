@@ -1,7 +1,5 @@
 """What the threads of brokers, of the runtime and of durable runs have in common."""
 
-from __future__ import annotations
-
 import asyncio
 from concurrent.futures import Future
 

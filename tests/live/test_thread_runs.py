@@ -3,8 +3,6 @@
 Here a run never ends by itself, so a stop that waited for that would hang.
 """
 
-from __future__ import annotations
-
 import asyncio
 import concurrent.futures
 import gc
@@ -12,10 +10,11 @@ import io
 import threading
 import weakref
 from collections import Counter, deque
+from collections.abc import Callable, Iterator
 from contextvars import ContextVar, copy_context
 from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING, Any, override
+from typing import Any, override
 
 import pytest
 from thread_runs import force_runs
@@ -26,9 +25,6 @@ from effactor.actors import Middleware, stash
 from effactor.errors import ActorStopped, AskTimeout, Unhandled
 from effactor.events import Delivered
 from effactor_interpreters.runtime.state import thread_run
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
 
 TENANT: ContextVar[str] = ContextVar("tenant", default="nobody")
 

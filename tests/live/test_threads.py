@@ -1,16 +1,15 @@
 """Actors and real threads: dispatchers at work, and ways in from other threads and loops."""
 
-from __future__ import annotations
-
 import asyncio
 import concurrent.futures
 import gc
 import logging
 import threading
 import time
+from collections.abc import Awaitable, Callable
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from worlds import FakeClockLoop
@@ -28,13 +27,8 @@ from effactor import (
 )
 from effactor.errors import ActorStopped, AskTimeout, EscapedEffect, MailboxFull
 from effactor.events import Started
-from effactor.interpreters import simulate
+from effactor.interpreters import Simulation, simulate
 from effactor_interpreters.runtime.system.actor_system import system_of
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
-
-    from effactor.interpreters import Simulation
 
 TIMEOUT = 20.0
 """Seconds until a test that hangs has failed."""

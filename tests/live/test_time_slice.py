@@ -3,8 +3,6 @@
 Time passes only where a test says so, on a clock of its own.
 """
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import weakref

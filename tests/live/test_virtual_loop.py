@@ -1,7 +1,5 @@
 """The event loop of the eager worker, whose clock moves only on request."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

@@ -1,14 +1,14 @@
 """`tell_threadsafe` and `ask_threadsafe` take a virtual ref, live and simulated."""
 
-from __future__ import annotations
-
 import asyncio
 import pickle
 import threading
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextvars import Context
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from pathlib import Path
+from typing import Any
 from weakref import WeakKeyDictionary
 
 import pytest
@@ -28,10 +28,6 @@ from effactor import (
 )
 from effactor.errors import Deadlock, MailboxFull, UnboundRef, Unencodable
 from effactor_interpreters.runtime.system import current_system
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from pathlib import Path
 
 seen: list[object] = []
 

@@ -1,7 +1,5 @@
 """`trace_messages` switches on metrics: durations, restarts, dead letters, mailboxes, lag, runs."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import subprocess

@@ -1,7 +1,5 @@
 """Middleware: every message passes it, in order, and it learns of its actor's life."""
 
-from __future__ import annotations
-
 import asyncio
 import functools
 import logging

@@ -1,11 +1,10 @@
 """Ready-made middleware: retries with keys, and rate limits."""
 
-from __future__ import annotations
-
 import asyncio
 import itertools
+from collections.abc import AsyncIterator
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from common import Open
@@ -28,9 +27,6 @@ from effactor import (
 from effactor.actors import CancellationToken, stash, unstash_all
 from effactor.errors import AskCancelled, AskTimeout, MessageDropped, Unhandled
 from effactor.middleware import RateLimitMiddleware, RetryMiddleware
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator
 
 CALLS: list[Any] = []
 

@@ -1,7 +1,5 @@
 """`RetryMiddleware` and `SkipRepeats` give no request a reply that is not its own."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from dataclasses import dataclass, field

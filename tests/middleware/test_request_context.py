@@ -1,9 +1,9 @@
 """With `propagate=True`, the request context of structlog and of Sentry follows the work."""
 
-from __future__ import annotations
-
 import asyncio
-from typing import TYPE_CHECKING, Any
+from collections.abc import Awaitable, Callable, Iterator
+from pathlib import Path
+from typing import Any
 
 import pytest
 import sentry_sdk
@@ -22,10 +22,6 @@ from effactor.compat.autogen import (
 from effactor.durable import Durable
 from effactor.interpreters import trace_messages
 from effactor.programs import step_key
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Iterator
-    from pathlib import Path
 
 
 def as_user(user: str, work: Callable[[], Awaitable[Any]]) -> asyncio.Task[Any]:

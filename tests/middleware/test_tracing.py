@@ -1,7 +1,5 @@
 """`trace_messages` makes an OpenTelemetry span for each message, and for the parts of programs."""
 
-from __future__ import annotations
-
 import asyncio
 import sys
 import threading

@@ -1,20 +1,22 @@
 """A trace continues through brokers, hosts and durable runs."""
 
-from __future__ import annotations
-
 import asyncio
 import io
 import subprocess
 import sys
+from collections.abc import Callable
 from contextvars import ContextVar
-from typing import TYPE_CHECKING, Any
+from pathlib import Path
+from typing import Any
 from unittest.mock import ANY
 
 import pytest
 from kafka_servers import new_name
 from lives import simulated
 from opentelemetry import trace
+from opentelemetry.sdk.trace import ReadableSpan
 from opentelemetry.trace import SpanKind
+from redis_servers import RedisServer
 from temporal_servers import replay
 from traced import Traced
 from waiting import until
@@ -35,13 +37,6 @@ from effactor.interpreters import trace_messages
 from effactor.redis import RedisMailbox
 from effactor.stream_agents import App
 from effactor.topics import Subscription, free_publish, free_subscribe, topic
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from pathlib import Path
-
-    from opentelemetry.sdk.trace import ReadableSpan
-    from redis_servers import RedisServer
 
 BROKERS = ["memory", pytest.param("kafka", marks=pytest.mark.process)]
 

@@ -4,8 +4,6 @@ They are mistakes in the use of effactor, and slips inside actors, workflows and
 the logic is not among them, nor is a plain `assert` that a test lacks: no library sees those.
 """
 
-from __future__ import annotations
-
 import ast
 import re
 from collections.abc import Callable, Iterator

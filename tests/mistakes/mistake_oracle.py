@@ -26,8 +26,6 @@ No outcome depends on the speed of the machine:
 * A fork that is still there after `GUARD_SECONDS` is an error of the oracle, and has no outcome.
 """
 
-from __future__ import annotations
-
 import argparse
 import gc
 import inspect

@@ -4,8 +4,6 @@ Each has a folder in `applications`, and may take further files from the pages. 
 begins with `test` has its tests. `live.py` runs it outside the simulator and prints its effects.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass, field
 from functools import cached_property

@@ -5,24 +5,20 @@
 The clocks run FACTOR times as fast as usual, as they seem to do on a machine that much slower.
 """
 
-from __future__ import annotations
-
 import ast
 import json
 import sys
 import time
+from collections.abc import Callable
 from importlib import import_module
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
+from typing import Final
 from unittest.mock import patch
 
 import mistake_oracle
 from mistake_kinds import Kind, mutants_of
 from mistake_oracle import NoOutcome, Oracle, prepare_process
 from mistaken_applications import Application
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 KETTLE: Final = Application("kettle", bugs=[])
 FEW_STEPS: Final = 300_000

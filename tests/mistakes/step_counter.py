@@ -17,17 +17,17 @@ Rejected:
 * Counting the steps of the simulator. A loop can spin within one of those.
 """
 
-from __future__ import annotations
-
 import ast
 import builtins
 import sys
 import zlib
+from collections.abc import Buffer, Callable, Generator, Sequence
 from contextlib import contextmanager
-from importlib.machinery import PathFinder, SourceFileLoader
+from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
 from importlib.util import find_spec
 from itertools import chain, repeat
 from pathlib import Path
+from types import CodeType
 from typing import TYPE_CHECKING, Final, override
 from unittest.mock import patch
 
@@ -36,10 +36,6 @@ from unittest.mock import patch
 from _pytest.assertion import rewrite
 
 if TYPE_CHECKING:
-    from collections.abc import Buffer, Callable, Generator, Sequence
-    from importlib.machinery import ModuleSpec
-    from types import CodeType
-
     import pytest
 
 _STEP: Final = "__step__"

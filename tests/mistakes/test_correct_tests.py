@@ -4,16 +4,12 @@ Each generated file combines a way to run a workflow, a kind of fake, a way to s
 a decorator. In each, a purchase does not need the fake of the refund.
 """
 
-from __future__ import annotations
-
 from itertools import product
-from typing import TYPE_CHECKING, Final
+from pathlib import Path
+from typing import Final
 
 import pytest
 from race_sessions import output_of
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 pytestmark = pytest.mark.process
 

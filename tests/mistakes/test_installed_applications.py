@@ -1,7 +1,5 @@
 """A test has the same verdict and source lines in the source folder and from a wheel."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from pathlib import Path

@@ -1,7 +1,5 @@
 """What the oracle says about a mistake does not depend on the speed of the machine."""
 
-from __future__ import annotations
-
 import json
 import re
 import subprocess

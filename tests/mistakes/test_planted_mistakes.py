@@ -1,7 +1,5 @@
 """A user's mistake is not silent, and pytest's output names the mistake or its line."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

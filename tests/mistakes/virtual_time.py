@@ -10,19 +10,15 @@ Rejected: effactor's `VirtualLoop`. The scripts call `asyncio.run` as a user doe
 also reads the time of day.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 import selectors
 import sys
 import time
+from collections.abc import Callable
 from datetime import UTC, datetime, tzinfo
-from typing import TYPE_CHECKING, Final
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from sqlite3 import Connection
+from sqlite3 import Connection
+from typing import Final
 
 _EPOCH: Final = datetime(2030, 6, 1, tzinfo=UTC).timestamp()
 _SECONDS_PER_READING: Final = 1e-5

@@ -1,7 +1,5 @@
 """Mixtures of agents, whose proposers may fail or hang, have one answer wherever they run."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 from typing import Any

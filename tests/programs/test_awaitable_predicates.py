@@ -1,14 +1,13 @@
 """An awaitable or a method's message is always true in Python, so a condition refuses it."""
 
-from __future__ import annotations
-
 import asyncio
-from typing import TYPE_CHECKING, Any
+from collections.abc import Callable, Generator
+from typing import Any
 
 import pytest
 from every_interpreter import Interpreter, in_every_interpreter
 
-from effactor import Actor, ActorSystem, actormethod, fail, pure
+from effactor import Actor, ActorSystem, Program, actormethod, fail, pure
 from effactor.compat.autogen import (
     AgentId,
     MessageContext,
@@ -21,11 +20,6 @@ from effactor.schedules import recurs
 from effactor.stream_agents import App, StreamT
 from effactor.streams import stream_of
 from effactor.topics import Subscription
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Generator
-
-    from effactor import Program
 
 REFUSAL = "must return True or False, but returned a"
 

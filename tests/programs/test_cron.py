@@ -1,19 +1,14 @@
 """`free_cron`: its times, also when the clocks change, and its errors."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta, timezone
-from typing import TYPE_CHECKING, Any
+from typing import Any
 from zoneinfo import ZoneInfo
 
 import pytest
-from every_interpreter import dry, durable, live, simulation
+from every_interpreter import Interpreter, dry, durable, live, simulation
 
 from effactor import Do, free_now, free_sleep, handle, program
 from effactor.programs import Sleep, free_cron
-
-if TYPE_CHECKING:
-    from every_interpreter import Interpreter
 
 MINUTE = timedelta(minutes=1)
 

@@ -1,7 +1,5 @@
 """Handlers and services as values, what they refuse and how they say it; conversions."""
 
-from __future__ import annotations
-
 import pickle
 from dataclasses import dataclass
 from functools import partial

@@ -1,7 +1,5 @@
 """A definition that lacks a `yield from` is refused, and a correct one never is."""
 
-from __future__ import annotations
-
 import linecache
 import re
 from itertools import count

@@ -1,7 +1,5 @@
 """`free_thread` in each interpreter, and the warning of a `free_call` that blocks the loop."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import subprocess

@@ -1,7 +1,5 @@
 """Each kind of callable has a short name."""
 
-from __future__ import annotations
-
 from functools import partial
 from operator import itemgetter
 

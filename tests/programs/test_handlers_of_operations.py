@@ -1,7 +1,5 @@
 """Handlers of the built-in operations, in every world and interpreter."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Mistakes in the calls of a workflow that a stub, a string or a store would hide."""
 
-from __future__ import annotations
-
 import asyncio
 from functools import wraps
 from typing import Any

@@ -1,7 +1,5 @@
 """Code that takes a program for its result, or a generator for a program, is told what to write."""
 
-from __future__ import annotations
-
 import operator
 import re
 from collections.abc import Callable

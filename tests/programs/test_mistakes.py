@@ -1,11 +1,10 @@
 """Common mistakes in do-blocks get an error that names the cure, in every interpreter."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Callable, Generator, Iterator
 from functools import partial
 from traceback import extract_tb
-from typing import TYPE_CHECKING, Any, Final, cast
+from typing import Any, Final, cast
 
 import pytest
 from every_interpreter import Interpreter, in_every_interpreter
@@ -19,9 +18,6 @@ from effactor import Do, Program, fail, free_call, gather, program, pure, run_fr
 from effactor.errors import Failed
 from effactor.programs import Again
 from effactor_interpreters.fibers import fiber
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Generator, Iterator
 
 
 @program

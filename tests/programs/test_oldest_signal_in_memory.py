@@ -1,18 +1,12 @@
 """Of several signals that have arrived, the oldest wins a race, also without `Durable`."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from signal_races import ACTIONS, RACES, RIVALS, jobs_until_stop, named
 
-from effactor import Do, free_call, free_wait_for_signal, gather, program, pure, race
-from effactor.interpreters import explore
-
-if TYPE_CHECKING:
-    from effactor import ActorSystem
-    from effactor.interpreters import Simulation
+from effactor import ActorSystem, Do, free_call, free_wait_for_signal, gather, program, pure, race
+from effactor.interpreters import Simulation, explore
 
 
 @pytest.mark.parametrize("kind", RACES)

@@ -3,8 +3,6 @@
 # What a wrong call returns has no type, and neither has the lambda that makes it.
 # pyright: reportUnknownLambdaType=false
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

@@ -3,14 +3,13 @@
 # What a wrong call returns has no type, and neither has the lambda that makes it.
 # pyright: reportUnknownLambdaType=false
 
-from __future__ import annotations
-
 import asyncio
 import pickle
 import tracemalloc
+from collections.abc import Callable
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from common import log, run
@@ -44,9 +43,6 @@ from effactor.interpreters import dry_run
 from effactor.programs import every
 from effactor.schedules import Schedule, fixed
 from effactor_interpreters.runtime.system.actor_system import system_of
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 
 class Busy(Exception):

@@ -3,8 +3,6 @@
 `tests/durable/engines/test_blocking_clients.py` has stuck runs.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

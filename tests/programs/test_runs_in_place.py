@@ -3,12 +3,11 @@
 `tests/durable/engines/test_children_and_limits.py` has what they do alike on all engines.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
+from collections.abc import Callable
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from lives import DAY, simulated
@@ -39,9 +38,6 @@ from effactor.coordination import Limit
 from effactor.interpreters import dry_run, simulate
 from effactor.programs import Again, free_progress
 from effactor_interpreters.runtime.system.actor_system import system_of
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 
 @program

@@ -1,7 +1,5 @@
 """`scoped` stops the actors that are spawned inside of it."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

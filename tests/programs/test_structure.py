@@ -3,16 +3,15 @@
 # What a wrong call returns has no type, and neither has the lambda that makes it.
 # pyright: reportUnknownLambdaType=false
 
-from __future__ import annotations
-
 import asyncio
 import copy
 import pickle
 import subprocess
 import sys
 import warnings
+from collections.abc import Iterator
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from hypothesis import given
@@ -52,9 +51,6 @@ from effactor import (
 )
 from effactor._internal.module_names import module_of
 from effactor.programs import Free, Quorum, _structure
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
 
 DEEP = 5_000
 ref: ActorRef[Any] = ActorRef.at("/a")

@@ -1,11 +1,11 @@
 """Each operation is in every table that needs it. See "Add an operation" in CONTRIBUTING.md."""
 
-from __future__ import annotations
-
 import re
+from collections.abc import Iterable
 from importlib import import_module
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final, get_args
+from types import ModuleType
+from typing import Any, Final, get_args
 
 import effactor
 from effactor._internal.fields import names_of
@@ -21,10 +21,6 @@ from effactor_interpreters.fibers.synchronous import ENGINE
 from effactor_interpreters.runtime.system import operations as live_operations
 from effactor_interpreters.runtime.system.retried_steps import _counted
 from effactor_interpreters.simulation.scenario import recording
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-    from types import ModuleType
 
 PACKAGE: Final = Path(effactor.__file__).parent
 

@@ -1,7 +1,5 @@
 """A workflow or a stream is not run again with an iterator that it has already used."""
 
-from __future__ import annotations
-
 import asyncio
 import csv
 import io
@@ -9,10 +7,11 @@ import itertools
 import pickle
 import sqlite3
 import tempfile
+from collections.abc import AsyncIterator, Callable, Iterable, Iterator
 from contextlib import closing
 from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING, Any, NamedTuple, Self, override
+from typing import Any, NamedTuple, Self, override
 
 import pytest
 from every_interpreter import Interpreter, dry, in_every_interpreter, live, simulation
@@ -32,9 +31,6 @@ from effactor import (
 from effactor.interpreters import explore
 from effactor.schedules import recurs
 from effactor.streams import Channel, stream_of
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Callable, Iterable, Iterator
 
 USED = "is run again with an iterator that it has already used"
 ROWS: Iterable[int] = ()

@@ -5,17 +5,16 @@
 prints each service that gets a wrong result, and then the figures.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess
 from argparse import ArgumentParser
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from http import HTTPStatus
 from pathlib import Path
 from tempfile import TemporaryDirectory, mkdtemp
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 from xml.etree import ElementTree as ET
 
 from postgres_node import PostgresNode, new_postgres
@@ -29,9 +28,6 @@ from races.service_sources import (
 )
 from races.service_templates import DJANGO_CONFTEST
 from sessions import ENVIRONMENT, MODULE, PYTEST
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Iterator, Sequence
 
 CALCULATE: Final = "an-update-is-lost"
 LOCK_ROW: Final = "an-update-is-lost-that-the-database-cannot-calculate"

@@ -1,7 +1,5 @@
 """Draw a small web service with one race. `service_sources` writes its two twins."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, fields
 from random import Random
 from typing import Final, Literal, NamedTuple, get_args

@@ -1,7 +1,5 @@
 """Write the code and the tests of a twin."""
 
-from __future__ import annotations
-
 from random import Random
 from string import Template
 from typing import TYPE_CHECKING, Final

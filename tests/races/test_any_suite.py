@@ -1,13 +1,12 @@
 """`pytest --races` takes the fixtures as they are, tells operations apart, and folds findings."""
 
-from __future__ import annotations
-
 import re
 import shutil
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 import pytest
+from postgres_node import PostgresNode
 from race_sessions import (
     baseline_in,
     failed_tests,
@@ -17,9 +16,6 @@ from race_sessions import (
     report_on,
     table_in,
 )
-
-if TYPE_CHECKING:
-    from postgres_node import PostgresNode
 
 HERE: Final = Path(__file__).parent
 WALLET: Final = HERE.parents[1] / "docs/examples/wallet"

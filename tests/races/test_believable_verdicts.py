@@ -1,19 +1,15 @@
 """What the generated services lack: middleware, users of Django, fakes, and errors in bodies."""
 
-from __future__ import annotations
-
 import re
 import zlib
 from base64 import urlsafe_b64encode
-from typing import TYPE_CHECKING, Final
+from pathlib import Path
+from typing import Final
 
 import pytest
 from race_sessions import baseline_in, failed_tests, kinds_in, output_of, reason_for, report_on
 
 from effactor_interpreters.testing.races.capture.users import Credentials
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 pytestmark = pytest.mark.process
 

@@ -1,7 +1,5 @@
 """The forked process in which `pytest --races` sends requests again."""
 
-from __future__ import annotations
-
 import faulthandler
 import fcntl
 import os

@@ -2,8 +2,6 @@
 
 # ruff: noqa: S608, PLW0108 - its own SQL; a lambda that makes a coroutine is tested
 
-from __future__ import annotations
-
 import asyncio
 import random
 import re

@@ -1,7 +1,5 @@
 """The `fix:` line follows from the check that a race has fooled, or is left out."""
 
-from __future__ import annotations
-
 import sys
 from dataclasses import replace
 from types import SimpleNamespace

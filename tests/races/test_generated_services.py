@@ -1,16 +1,12 @@
 """`pytest --races` tells the faulty twin of a generated service from the correct one."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 import pytest
 from effort import SEED
+from postgres_node import PostgresNode
 from races.generated_services import Oracle, Result, figures_of
 from races.service_drawing import Service, draw_service
-
-if TYPE_CHECKING:
-    from postgres_node import PostgresNode
 
 # Each service takes seconds. So those of the gate combine traits that the campaign tries singly.
 SAMPLE: Final = {

@@ -1,15 +1,11 @@
 """A refused request is raced with the rows that its test has added after the allowed request."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 import pytest
+from postgres_node import PostgresNode
 from race_sessions import kinds_in, output_of, reason_for
-
-if TYPE_CHECKING:
-    from postgres_node import PostgresNode
-    from redis_servers import RedisServer
+from redis_servers import RedisServer
 
 pytestmark = pytest.mark.process
 

@@ -1,7 +1,5 @@
 """Findings, partners and routes of `pytest --races`, on plain values."""
 
-from __future__ import annotations
-
 import tomllib
 from base64 import urlsafe_b64encode
 from collections.abc import Iterable, Sequence

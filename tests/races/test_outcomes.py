@@ -1,7 +1,5 @@
 """Results and rows as plain data."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import dataclass
 from decimal import Decimal

@@ -1,7 +1,5 @@
 """Without a terminal, `pytest --races` prints lines of progress."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

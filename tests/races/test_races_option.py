@@ -1,7 +1,5 @@
 """`pytest --races`, in sessions of its own."""
 
-from __future__ import annotations
-
 import os
 import pty
 import re
@@ -16,6 +14,7 @@ from typing import TYPE_CHECKING, Final
 
 import asyncpg  # noqa: F401 - pytester would unload it after a session, which it does not survive
 import pytest
+from postgres_node import PostgresNode
 from race_sessions import (
     command,
     failed_tests,
@@ -25,13 +24,12 @@ from race_sessions import (
     report_on,
     table_in,
 )
+from redis_servers import RedisServer
 from sessions import ENVIRONMENT
 from waiting import block_until
 
 if TYPE_CHECKING:
     from plugin_sessions import Session
-    from postgres_node import PostgresNode
-    from redis_servers import RedisServer
 
 SHOP: Final = Path(__file__).with_name("shop_with_races.py")
 WALLET: Final = Path(__file__).parents[2] / "docs/examples/wallet"

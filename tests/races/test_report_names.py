@@ -1,15 +1,10 @@
 """The reports of `--races` call each request by its name, and list each race once."""
 
-from __future__ import annotations
-
 import re
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 from race_sessions import output_of, reason_for, report_on, table_in
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 pytestmark = pytest.mark.process
 

@@ -1,21 +1,17 @@
 """Which databases `pytest --races` may rewrite, and how it puts their rows back."""
 
-from __future__ import annotations
-
 import signal
 from contextlib import closing
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 import pytest
+from postgres_node import PostgresNode
 
 from effactor_interpreters.simulation.choices.servers import real_servers
 from effactor_interpreters.testing.races.capture.child_process import uninterrupted
 from effactor_interpreters.testing.races.capture.named_databases import NamedDatabases
 from effactor_interpreters.testing.races.comparing.databases.locations import server_database_at
 from effactor_interpreters.testing.races.comparing.databases.snapshots import ServerDatabase
-
-if TYPE_CHECKING:
-    from postgres_node import PostgresNode
 
 ODD_TYPES: Final = r"""
 CREATE SCHEMA "Other";

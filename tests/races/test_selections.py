@@ -1,17 +1,13 @@
 """`pytest --races` tells a selection of tests from the whole suite."""
 
-from __future__ import annotations
-
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 import pytest
+from postgres_node import PostgresNode
 from race_sessions import output_of, table_in
 
 from effactor_interpreters.testing.selection import is_selection
-
-if TYPE_CHECKING:
-    from postgres_node import PostgresNode
 
 TWO_TESTS: Final = """
 import pytest

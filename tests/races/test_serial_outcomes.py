@@ -1,9 +1,8 @@
 """The oracle of races, on plain outcomes: generated values, the kinds, and their words."""
 
-from __future__ import annotations
-
+from collections.abc import Sequence
 from decimal import Decimal
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 import pytest
 
@@ -22,10 +21,7 @@ from effactor_interpreters.testing.races.comparing.serial_outcomes import (
     check_restored,
 )
 
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    Tables = dict[str, Table]
+type Tables = dict[str, Table]
 
 
 def table(name: str, columns: str, *rows: tuple[Any, ...], is_numbered: bool = False) -> Tables:

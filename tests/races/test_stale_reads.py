@@ -1,7 +1,5 @@
 """Which pairs of statements can be shown as the cause of a race."""
 
-from __future__ import annotations
-
 from effactor_interpreters.simulation.reports.facts import RacingStatement
 from effactor_interpreters.simulation.reports.statement_order import StatementCause
 from effactor_interpreters.testing.races.racing.stale_reads import is_read_and_write

@@ -1,7 +1,5 @@
 """Which orders of statements are tried, for operations that are plain lists of SQL."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 from typing import Any, Final
 from unittest.mock import Mock

@@ -1,17 +1,13 @@
 """`pytest --races` races an `async def` with a blocking driver as two workers would run it."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 import pytest
+from postgres_node import PostgresNode
 from race_sessions import failed_tests, kinds_in, output_of, reason_for, report_on
-
-if TYPE_CHECKING:
-    from postgres_node import PostgresNode
-    from redis_servers import RedisServer
+from redis_servers import RedisServer
 
 NEEDS: Final = "needs:   two processes"
 

@@ -1,14 +1,10 @@
 """A refused request in which only a middleware writes is no operation."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 import pytest
 from race_sessions import kinds_in, output_of, reason_for, table_in
-
-if TYPE_CHECKING:
-    from redis_servers import RedisServer
+from redis_servers import RedisServer
 
 pytestmark = pytest.mark.process
 

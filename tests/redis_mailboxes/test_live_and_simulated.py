@@ -1,12 +1,10 @@
 """What a `RedisMailbox` promises, both on a real server and in a simulation."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, make_dataclass
 from functools import partial
-from typing import Any, TypeAlias, override
+from typing import Any, override
 
 import pytest
 from mailbox_worker import Declined, Job, NewJob, OldWorker, Worker, new_key
@@ -38,8 +36,8 @@ from effactor.interpreters import Simulation, simulate
 from effactor.redis import RedisMailbox
 from effactor_interpreters.redis import clients, failed_asks
 
-Scenario: TypeAlias = "Callable[[Site], Awaitable[None]]"
-Run: TypeAlias = Callable[[Scenario], None]
+type Scenario = Callable[[Site], Awaitable[None]]
+type Run = Callable[[Scenario], None]
 
 
 class Private(KeyError):

@@ -1,20 +1,22 @@
 """`serve` ends when a failure has stopped the consumer of a group for good, and only then."""
 
-from __future__ import annotations
-
 import asyncio
-from typing import TYPE_CHECKING, Any, Final, override
+from typing import Any, Final, override
 
 import pytest
 
-from effactor import Actor, ActorStopped, ActorSystem, Directive, OneForOneStrategy, handler
-from effactor.actors import AllForOneStrategy
+from effactor import (
+    Actor,
+    ActorRef,
+    ActorStopped,
+    ActorSystem,
+    Directive,
+    OneForOneStrategy,
+    handler,
+)
+from effactor.actors import AllForOneStrategy, SupervisorStrategy
 from effactor.interpreters import Simulation, simulate
 from effactor.topics import Subscription, topic
-
-if TYPE_CHECKING:
-    from effactor import ActorRef
-    from effactor.actors import SupervisorStrategy
 
 ORDERS: Final = topic("orders", str)
 STOP: Final = OneForOneStrategy(decider=lambda _: Directive.STOP)

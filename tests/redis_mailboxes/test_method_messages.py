@@ -1,17 +1,11 @@
 """The message of an `@actormethod` passes through Redis as a hand-written one does."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from mailbox_worker import new_key
+from redis_servers import RedisServer
 from twin_messages import MakePayment, Till, check_payments, with_each_message
 
 from effactor import ActorSystem
 from effactor.redis import RedisMailbox
-
-if TYPE_CHECKING:
-    from redis_servers import RedisServer
 
 
 @with_each_message

@@ -1,7 +1,5 @@
 """A `RedisMailbox` on a real server, with processes that are killed and paused, and outages."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal
@@ -12,7 +10,8 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import AsyncExitStack, ExitStack, suppress
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeAlias
+from subprocess import Popen
+from typing import Any
 
 import mailbox_worker
 import pytest
@@ -27,14 +26,11 @@ from effactor.redis import RedisMailbox, RedisRegistryStore
 from effactor_interpreters.redis import clients, connection
 from effactor_interpreters.redis.claims_and_redelivery import StreamReader
 
-if TYPE_CHECKING:
-    from subprocess import Popen
-
 pytestmark = pytest.mark.process
 
-StartRedis: TypeAlias = Callable[..., RedisServer]
-StartProxy: TypeAlias = Callable[[int], Proxy]
-StartWorker: TypeAlias = "Callable[[str, str], Popen[str]]"
+type StartRedis = Callable[..., RedisServer]
+type StartProxy = Callable[[int], Proxy]
+type StartWorker = Callable[[str, str], Popen[str]]
 
 
 @pytest.fixture

@@ -1,7 +1,5 @@
 """Two deployments are two servers, also if their Sentinels use the same service name."""
 
-from __future__ import annotations
-
 import subprocess
 from dataclasses import dataclass
 

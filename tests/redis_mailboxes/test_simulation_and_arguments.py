@@ -1,7 +1,5 @@
 """A `RedisMailbox` in the simulator and in a dry run, and the errors that need no server."""
 
-from __future__ import annotations
-
 import asyncio
 from functools import partial
 from typing import Any

@@ -1,7 +1,5 @@
 """The public addresses stand only in pyproject.toml, and no message prints a placeholder."""
 
-from __future__ import annotations
-
 import sys
 import tomllib
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The description in the package's metadata works on PyPI, where nobody can edit it later."""
 
-from __future__ import annotations
-
 import re
 import runpy
 import tomllib

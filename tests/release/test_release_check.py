@@ -1,7 +1,5 @@
 """`make release-check` refuses each thing that a maintainer can forget, in a copy of the files."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

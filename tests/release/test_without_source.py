@@ -1,7 +1,5 @@
 """What a correct program does never depends on its source files."""
 
-from __future__ import annotations
-
 import compileall
 import py_compile
 import shutil

@@ -1,7 +1,5 @@
 """What the hosted workflows may download and do. `make lint-workflows` checks their syntax."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 from typing import Any, Final

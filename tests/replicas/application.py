@@ -4,8 +4,6 @@ It has one class of actors, and each message lists the steps that its handler ta
 messages draws an application. The state of an actor is the list of the runs that have changed it.
 """
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 from collections.abc import AsyncGenerator, Callable
@@ -110,7 +108,7 @@ class DeleteState:
     """Delete the actor's state and timers. A job has at most one such step, and a read has none."""
 
 
-Step: TypeAlias = Ask | Tell | CallOutside | WaitForFile | SetTimer | CancelTimer | DeleteState
+Step: TypeAlias = Ask | Tell | CallOutside | WaitForFile | SetTimer | CancelTimer | DeleteState  # noqa: UP040
 
 
 def _now() -> float:

@@ -17,13 +17,11 @@ Faults allow only this: handlers overlap and repeat, an ask raises `StoreFailed`
 killed replica never end, and a client's tell is lost, because nobody has acknowledged it.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 from enum import Enum
 from itertools import chain
-from typing import Final, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 
 from replicas.history import (
     Answered,
@@ -39,8 +37,6 @@ from replicas.history import (
     TimerSet,
     Told,
 )
-
-_E = TypeVar("_E")
 
 _LONGEST_NESTED_WAIT: Final = 30.0  # seconds after which a nested ask may time out by itself
 _CLOCK_ERROR: Final = 0.01  # timers follow the wall clock, and histories the monotonic clock
@@ -104,7 +100,7 @@ def assert_is_right(
         raise AssertionError("\n".join([*lines, "The history:", *map(str, history)]))
 
 
-def events_of(kind: type[_E], history: Sequence[Event]) -> list[_E]:
+def events_of[E](kind: type[E], history: Sequence[Event]) -> list[E]:
     return [event for event in history if isinstance(event, kind)]
 
 

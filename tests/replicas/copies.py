@@ -1,11 +1,10 @@
 """What the directed tests of replicas share: an actor that does as it is told, and its systems."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import AsyncGenerator, Awaitable, Callable
 from contextlib import AsyncExitStack, asynccontextmanager
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 import pytest
 from lease_rows import query
@@ -14,9 +13,6 @@ from waiting import until
 
 from effactor import Actor, ActorSystem, virtual
 from effactor.interpreters import Simulation, simulate
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator, Awaitable, Callable
 
 SERVER: Final = "postgresql://db.example.com/shop"
 

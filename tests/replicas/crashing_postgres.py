@@ -6,8 +6,6 @@ other processes at once, and its next start recovers from what was written.
 See https://www.postgresql.org/docs/current/wal-async-commit.html.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 from collections.abc import Generator

@@ -1,7 +1,5 @@
 """Draw the plan of a trial from a seed: which messages go to which replica when, and the faults."""
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
@@ -22,7 +20,7 @@ from replicas.history import Effect
 
 REPLICAS: Final = range(3)
 
-FaultKind: TypeAlias = Literal["kill", "pause", "cut", "partition", "crash"]
+FaultKind: TypeAlias = Literal["kill", "pause", "cut", "partition", "crash"]  # noqa: UP040
 """A "crash" hits Postgres. The others hit one replica, or its connections."""
 
 _DURATION: Final = 3.0  # seconds in which the clients send

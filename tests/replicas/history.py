@@ -7,14 +7,12 @@ Three kinds of names occur. A *message* keeps its name if it is sent again with 
 *call* is one sending of a message. A *run* is one execution of a handler.
 """
 
-from __future__ import annotations
-
 import pickle
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Literal, TypeAlias
 
-Effect: TypeAlias = Literal["read", "write", "refuse"]
+Effect: TypeAlias = Literal["read", "write", "refuse"]  # noqa: UP040
 """What a handler does to the state. With "refuse" it writes, and then raises a declared error."""
 
 
@@ -115,7 +113,7 @@ class Killed:
     replica: str
 
 
-Event: TypeAlias = (
+Event: TypeAlias = (  # noqa: UP040
     Asked | Answered | Raised | Told | Began | Ended | TimerSet | TimerCancelled | Deleted | Killed
 )
 

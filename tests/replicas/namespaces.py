@@ -6,18 +6,14 @@ with its interfaces and rules, when its last process ends, so a killed test leav
 The receiver drops a packet. If the sender did, its kernel would tell TCP about the loss.
 """
 
-from __future__ import annotations
-
 import ctypes
 import os
 import subprocess
+from collections.abc import Generator
 from contextlib import contextmanager
 from enum import Flag
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
-
-if TYPE_CHECKING:
-    from collections.abc import Generator
+from typing import Final
 
 _CLONE_NEWNET: Final = 0x40000000  # see unshare(2)
 _OF_THIS_THREAD: Final = Path("/proc/thread-self/ns/net")

@@ -5,8 +5,6 @@ to a persistent actor. The worker shuts down at the end of its input. It talks t
 files in its working directory, which no partition affects.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import sys

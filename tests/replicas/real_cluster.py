@@ -1,7 +1,5 @@
 """Three replicas as real processes, on Postgres, behind PgBouncer or on a shared SQLite file."""
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 import json
@@ -13,7 +11,7 @@ from asyncio.subprocess import PIPE, Process
 from collections.abc import AsyncGenerator, Awaitable
 from contextlib import AsyncExitStack, asynccontextmanager
 from pathlib import Path
-from typing import Final, Literal, TypeAlias, TypeVar
+from typing import Final, Literal
 
 from faulty_network import FaultyNetwork
 from pgbouncer_node import behind_pgbouncer
@@ -23,9 +21,8 @@ from replicas.drawing import REPLICAS, Fault
 from replicas.history import Event, HistoryFile, Killed
 from waiting import until
 
-Engine: TypeAlias = Literal["postgres", "pgbouncer", "sqlite"]
+type Engine = Literal["postgres", "pgbouncer", "sqlite"]
 
-_T = TypeVar("_T")
 
 _CUTS: Final = 10  # a single cut would seldom fall between a statement and its answer
 
@@ -143,7 +140,7 @@ class RealCluster:
         return not json.loads(output)
 
 
-async def _polled(work: Awaitable[_T]) -> _T:
+async def _polled[T](work: Awaitable[T]) -> T:
     """Wait by polling, since a test's loop counts as hanging after ten seconds without an event."""
     future = asyncio.ensure_future(work)
     await until(future.done)

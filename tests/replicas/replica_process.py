@@ -4,8 +4,6 @@ Each line of its input has a number and some pickled requests. It prints the num
 requests have ended, and shuts down at the end of its input.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import pickle

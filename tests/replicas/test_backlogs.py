@@ -1,12 +1,11 @@
 """A backlog for one receiver holds up nobody else, stays in the database, and is logged."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
+from collections.abc import Awaitable, Callable, Generator
 from contextlib import contextmanager
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 from unittest import mock
 
 import pytest
@@ -33,9 +32,6 @@ from effactor_interpreters.runtime.outbox import limits, relay
 from effactor_interpreters.runtime.outbox.relays import outbox_of
 from effactor_interpreters.runtime.system.actor_system import system_of
 from effactor_interpreters.storage.outbox import entries as outbox
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Generator
 
 LIMIT: Final = 3
 MOST_IN_MEMORY: Final = 2 * LIMIT  # a claim can exceed the limit by one batch

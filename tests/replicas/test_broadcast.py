@@ -1,13 +1,12 @@
 """`ActorSystem(broker=postgres_url)` does the same on a server and in the simulator."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
+from collections.abc import AsyncGenerator, AsyncIterable, Callable, Coroutine, Generator
 from contextlib import AsyncExitStack, asynccontextmanager, contextmanager
 from contextvars import ContextVar
 from logging.handlers import BufferingHandler
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import Any
 
 import pydantic
 import pytest
@@ -20,11 +19,6 @@ from effactor.durable import Durable
 from effactor.errors import StoreFailed, Unencodable
 from effactor.interpreters import Simulation, explore
 from effactor.topics import Prefix, Subscription, free_publish, free_subscribe, topic
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator, AsyncIterable, Callable, Coroutine, Generator
-
-M = TypeVar("M")
 
 URL = "postgresql://ada:secret@db/shop"
 USER: ContextVar[str] = ContextVar("user", default="nobody")
@@ -58,7 +52,7 @@ async def systems(
         ]
 
 
-async def take(messages: AsyncIterable[M], count: int) -> list[M]:
+async def take[M](messages: AsyncIterable[M], count: int) -> list[M]:
     taken: list[M] = []
     async for message in messages:
         taken.append(message)

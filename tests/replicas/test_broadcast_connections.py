@@ -1,15 +1,15 @@
 """A broker on Postgres with lost connections, poolers and wrong passwords."""
 
-from __future__ import annotations
-
 import asyncio
 import sys
+from collections.abc import AsyncIterable, Callable, Coroutine
 from functools import wraps
-from typing import TYPE_CHECKING, Any, ParamSpec
+from pathlib import Path
+from typing import Any
 
 import pytest
 from faulty_network import FaultyNetwork
-from postgres_node import PASSWORD
+from postgres_node import PASSWORD, PostgresNode
 from waiting import eventually, until
 
 from effactor import Actor, ActorSystem, handler, virtual
@@ -20,14 +20,6 @@ from effactor_interpreters.storage.broadcast import MAX_TEXT
 from effactor_interpreters.storage.postgres import broadcast as postgres_broadcast
 from effactor_interpreters.storage.postgres.schema import DEFAULT_SCHEMA
 
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterable, Callable, Coroutine
-    from pathlib import Path
-
-    from postgres_node import PostgresNode
-
-P = ParamSpec("P")
-
 numbers = topic("numbers", int)
 SESSIONS = """
     SELECT pid FROM pg_stat_activity
@@ -36,7 +28,7 @@ SESSIONS = """
 """
 
 
-def live(test: Callable[P, Coroutine[Any, Any, None]]) -> Callable[P, None]:
+def live[**P](test: Callable[P, Coroutine[Any, Any, None]]) -> Callable[P, None]:
     @wraps(test)
     def run(*args: P.args, **kwargs: P.kwargs) -> None:
         asyncio.run(test(*args, **kwargs))

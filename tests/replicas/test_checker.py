@@ -1,7 +1,5 @@
 """The checker of the oracle finds each planted fault, and accepts the right history next to it."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """`delete_state` removes a persistent actor for all replicas."""
 
-from __future__ import annotations
-
 import asyncio
 from functools import partial
 from typing import Any

@@ -3,13 +3,13 @@
 tests/runtime/test_shared_commits.py has the deletions that share a commit with other messages.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 import threading
+from collections.abc import Callable
 from functools import partial
-from typing import TYPE_CHECKING, Any, Literal
+from pathlib import Path
+from typing import Any, Literal
 
 import pytest
 from lease_rows import end_leases, query, store_of
@@ -46,17 +46,11 @@ from effactor import (
     program,
     virtual,
 )
-from effactor.actors import Middleware
+from effactor.actors import Middleware, MiddlewareContext, Next
 from effactor.events import DeadLettered, Dropped, HandlerRaised, Restarted, SystemEvent
 from effactor.interpreters import explore
 from effactor.programs import checkpoint
 from effactor.schedules import exponential
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from pathlib import Path
-
-    from effactor.actors import MiddlewareContext, Next
 
 ROWS = "SELECT name FROM effactor_actors WHERE name = 'diary/ada'"
 SENDERS = "SELECT sender FROM effactor_outbox UNION ALL SELECT sender FROM effactor_channels"

@@ -1,16 +1,15 @@
 """Actors, a `Durable` and a broker follow a failover, although the old primary stays silent."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import AsyncGenerator, Awaitable, Callable
 from contextlib import asynccontextmanager, closing, suppress
 from functools import partial
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 import pytest
 from faulty_network import FaultyNetwork
 from lease_rows import query, store_of
-from postgres_node import new_postgres
+from postgres_node import PostgresNode, new_postgres
 from replicas.copies import ADA, read
 from replicas.namespaces import Namespace
 from waiting import eventually, until
@@ -19,11 +18,6 @@ from effactor import ActorSystem, Do, SendOptions, free_wait_for_signal, program
 from effactor.durable import Durable
 from effactor.errors import StoreFailed
 from effactor.topics import topic
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator, Awaitable, Callable
-
-    from postgres_node import PostgresNode
 
 pytestmark = pytest.mark.process
 

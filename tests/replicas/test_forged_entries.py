@@ -1,11 +1,8 @@
 """What SECURITY.md says that a writer of the outbox cannot do."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import sys
-from typing import TYPE_CHECKING
 from unittest import mock
 
 import pytest
@@ -13,11 +10,9 @@ from lease_rows import query, store_of
 from lives import simulated
 from replicas.copies import ADA, once, read, replicas
 
+from effactor import ActorSystem
 from effactor_interpreters.runtime.outbox import receivers
 from effactor_interpreters.storage.values import class_names
-
-if TYPE_CHECKING:
-    from effactor import ActorSystem
 
 TRACK = """
     INSERT INTO effactor_channels (sender, receiver, needs, holder, expires, length)

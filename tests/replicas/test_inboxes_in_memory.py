@@ -1,7 +1,5 @@
 """A persistent actor's tell finds the process that has a run in its memory, or is a dead letter."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 from unittest import mock

@@ -3,8 +3,6 @@
 A seed repeats the plan of a trial, but not its timing. So a failure shows the whole history.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterator, Sequence
 from pathlib import Path

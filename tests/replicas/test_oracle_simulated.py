@@ -1,7 +1,5 @@
 """Generated applications on three simulated replicas. checker.py says what must hold."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from contextlib import AsyncExitStack

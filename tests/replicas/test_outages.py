@@ -1,12 +1,11 @@
 """A receiver that keeps failing costs the store a bounded load, and shuts out no healthy sender."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections import Counter
+from collections.abc import Awaitable, Callable
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 from unittest import mock
 
 import pytest
@@ -23,9 +22,6 @@ from effactor_interpreters.runtime.outbox import limits, track_delivery
 from effactor_interpreters.runtime.outbox.relays import outbox_of
 from effactor_interpreters.runtime.system.actor_system import system_of
 from effactor_interpreters.storage.transactions import execute_many
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
 
 MOST_TRANSACTIONS_PER_SECOND: Final = 30
 """The load of one process while a receiver is down, however many senders wait for it."""

@@ -1,7 +1,5 @@
 """An actor's overdue timers come before a new message, and its missed ticks become one."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 from unittest import mock

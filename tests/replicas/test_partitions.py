@@ -5,18 +5,17 @@ the worker continues, and its old packets arrive when the partition heals. The t
 share one network namespace, and each worker has its own.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import subprocess
 import sys
+from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing
 from dataclasses import dataclass
 from pathlib import Path
 from random import Random
 from time import monotonic
-from typing import TYPE_CHECKING, Final, LiteralString, NamedTuple
+from typing import Final, LiteralString, NamedTuple
 
 import pytest
 from effort import SEED
@@ -41,9 +40,6 @@ from waiting import TIMEOUT, block_until
 from effactor import ActorSystem, virtual
 from effactor.durable import DurableClient
 from effactor_interpreters.storage.postgres.driver import STATEMENT_TIMEOUT
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
 
 pytestmark = [pytest.mark.campaign, pytest.mark.process]
 

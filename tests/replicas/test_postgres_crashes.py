@@ -8,8 +8,6 @@ behind a read that has been answered meanwhile.
 The tests look into the actor's row only to prove that they have forced their moment.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Iterator
 from pathlib import Path

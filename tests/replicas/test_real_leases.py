@@ -1,7 +1,5 @@
 """The leases of actors on real stores: renewals, expiry, lost connections and lost answers."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 import struct
@@ -9,7 +7,7 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
-from typing import TYPE_CHECKING
+from pathlib import Path
 from unittest.mock import Mock
 
 import pytest
@@ -43,10 +41,6 @@ from effactor_interpreters.storage.database import CommitUnknown
 from effactor_interpreters.storage.postgres import driver
 from effactor_interpreters.storage.postgres import hints as postgres_hints
 from effactor_interpreters.storage.store import ActorCommit, StoredName
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
 
 pytestmark = pytest.mark.process
 

@@ -1,9 +1,9 @@
 """What would differ between the copies of a persistent actor is refused in one process too."""
 
-from __future__ import annotations
-
 import re
-from typing import TYPE_CHECKING, Any
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
 
 import pytest
 from lease_rows import query
@@ -21,11 +21,6 @@ from replicas.copies import (
 
 from effactor.actors import become, schedule_once, stash
 from effactor.errors import Unencodable
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from pathlib import Path
-
 
 MISTAKES: list[tuple[Callable[[Diary], object], type[Exception], str]] = [
     (lambda it: it.context.become(it.on_line), RuntimeError, "@handler(when="),

@@ -1,7 +1,5 @@
 """A stored message whose handler raises a declared error is set aside, and can be retried."""
 
-from __future__ import annotations
-
 import asyncio
 from dataclasses import dataclass
 from functools import partial

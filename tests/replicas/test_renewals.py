@@ -1,7 +1,5 @@
 """Renewals, polls and the ends of leases as on a real store, but in virtual time."""
 
-from __future__ import annotations
-
 import asyncio
 from functools import partial
 from typing import Any

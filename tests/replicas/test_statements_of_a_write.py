@@ -1,22 +1,16 @@
 """How many statements one message to a persistent actor costs."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Any
+from collections.abc import Callable
+from typing import Any
 
 import pytest
 from lease_rows import store_of
 from lives import DAY
 from replicas.copies import ADA, every, on_each_store
 
-from effactor import SendOptions
+from effactor import ActorSystem, SendOptions
 from effactor_interpreters.storage.sqlite.database import SqliteDatabase
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor import ActorSystem
-    from effactor_interpreters.storage.transactions import Statement, Transaction
+from effactor_interpreters.storage.transactions import Statement, Transaction
 
 
 async def statements_of_ask(

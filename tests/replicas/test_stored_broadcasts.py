@@ -1,14 +1,13 @@
 """Any replica with the broker publishes what a persistent actor has stored for a topic."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import json
 import weakref
 from dataclasses import dataclass
 from decimal import Decimal
-from typing import TYPE_CHECKING, Any, Final
+from pathlib import Path
+from typing import Any, Final
 from unittest import mock
 
 import pytest
@@ -22,9 +21,6 @@ from effactor.topics import Codec, Topic, topic
 from effactor_interpreters.brokers.memory import MemoryBackend
 from effactor_interpreters.runtime.outbox.receivers import Receivers
 from effactor_interpreters.runtime.topics import postgres_broker
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 
 @dataclass(frozen=True)

@@ -1,11 +1,11 @@
 """The timers of a persistent actor are stored with its commit, and ring once for all replicas."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from pathlib import Path
+from typing import Any
 
 import pytest
 from lease_rows import query, store_of
@@ -43,10 +43,6 @@ from effactor_interpreters.runtime.system.actor_system import system_of
 from effactor_interpreters.storage.outbox import entries as outbox
 from effactor_interpreters.storage.outbox import timers
 from effactor_interpreters.storage.transactions import execute
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from pathlib import Path
 
 
 class Bell:

@@ -1,11 +1,10 @@
 """The copies of a persistent actor take turns, and an ask to one of them always completes."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from pathlib import Path
+from typing import Any
 from unittest.mock import Mock
 
 import pytest
@@ -41,9 +40,6 @@ from effactor_interpreters.runtime.system.actor_system import system_of
 from effactor_interpreters.storage import actor_leases
 from effactor_interpreters.storage.actor_leases import LeaseStatus
 from effactor_interpreters.storage.store import StoredName
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 HOLDERS = "SELECT holder FROM effactor_actors WHERE holder <> ''"
 

@@ -1,12 +1,11 @@
 """On Postgres, stored timers and the outbox follow the server's clock, and not a replica's."""
 
-from __future__ import annotations
-
 import time
+from collections.abc import AsyncGenerator
 from contextlib import asynccontextmanager
 from datetime import UTC, datetime, timedelta
 from functools import partial
-from typing import TYPE_CHECKING, Final
+from typing import Final
 from unittest import mock
 
 import pytest
@@ -21,9 +20,6 @@ from effactor_interpreters.runtime.outbox.receivers import Receivers
 from effactor_interpreters.runtime.system.actor_system import system_of
 from effactor_interpreters.storage.outbox import entries as outbox
 from effactor_interpreters.storage.postgres.server_clock import ServerClock
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator
 
 HOUR: Final = 3600.0
 

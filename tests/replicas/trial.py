@@ -1,7 +1,5 @@
 """Carry out a plan on three replicas, simulated or real, and check its history."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from typing import Final, Protocol

@@ -1,7 +1,5 @@
 """What an actor sees of context variables: with `propagate=True`, and without `propagate`."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import io

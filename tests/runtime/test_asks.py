@@ -1,7 +1,5 @@
 """What asks and tells mean, in every world."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """An ask always completes and a drain always ends, whatever went wrong, in every world."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 from dataclasses import dataclass

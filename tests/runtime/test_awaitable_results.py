@@ -1,11 +1,10 @@
 """Any awaitable that a handler or hook returns is awaited inside the actor."""
 
-from __future__ import annotations
-
 import asyncio
 import types
+from collections.abc import Awaitable, Callable, Generator
 from dataclasses import make_dataclass
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 import pytest
 from returns.future import future_safe
@@ -15,9 +14,6 @@ from worlds import in_one_of_each, in_one_world
 from effactor import Actor, ActorSystem, Middleware, pure
 from effactor.actors._message import PLAIN_REPLY_TYPES
 from effactor_interpreters.runtime.state import handler_outcomes
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Generator
 
 
 class Lazy:

@@ -1,7 +1,5 @@
 """Messages that need no envelope mean the same, whatever mailbox or router they come through."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 from functools import partial

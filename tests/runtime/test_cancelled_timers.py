@@ -1,7 +1,5 @@
 """A cancelled timer delivers nothing, wherever in this process its message is waiting."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import weakref

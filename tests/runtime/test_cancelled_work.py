@@ -1,7 +1,5 @@
 """Work that is cancelled ends at once, and whoever waits for it is told, in every world."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from dataclasses import dataclass

@@ -1,16 +1,16 @@
 """Handlers of one actor that overlap: `reentrant=True` and `concurrency=n`."""
 
-from __future__ import annotations
-
 import asyncio
 import contextvars
+from collections.abc import AsyncIterator, Coroutine, Iterator
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from common import Run, outcome
 from effort import SEED, scaled
 from waiting import until
+from worlds import World
 
 from effactor import (
     Actor,
@@ -41,18 +41,9 @@ from effactor import (
 )
 from effactor.actors import CancellationToken, become, stash, unstash_all
 from effactor.actors._spawn_options import Props
-from effactor.errors import ActorStopped, AskCancelled, AskTimeout, MailboxFull
-from effactor.interpreters import explore
+from effactor.errors import ActorStopped, AskCancelled, AskFailed, AskTimeout, MailboxFull
+from effactor.interpreters import Simulation, explore
 from effactor_interpreters.runtime.system.actor_system import system_of
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Coroutine, Iterator
-
-    from worlds import World
-
-    from effactor import Program
-    from effactor.errors import AskFailed
-    from effactor.interpreters import Simulation
 
 
 @dataclass(frozen=True)

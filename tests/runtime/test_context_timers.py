@@ -1,7 +1,5 @@
 """Timers of handlers that are no programs, in every world."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 from typing import Any

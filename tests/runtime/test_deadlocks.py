@@ -1,7 +1,5 @@
 """Circles of asks are found however they come about, and only when they are there."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import suppress
 from dataclasses import dataclass

@@ -1,11 +1,10 @@
 """Blocking handlers in threads: `dispatcher="thread"` and named pools."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
+from collections.abc import AsyncIterator, Callable
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Never, override
+from typing import Any, Never, override
 
 import pytest
 from common import Refused
@@ -27,9 +26,6 @@ from effactor.actors import stash, unstash_all
 from effactor.errors import HandlerFailed, Unhandled
 from effactor.events import Started
 from effactor_interpreters.runtime.system.actor_system import system_of
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Callable
 
 
 @dataclass(frozen=True)

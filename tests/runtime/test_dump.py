@@ -1,17 +1,16 @@
 """`system.dump()` and SIGUSR1 tell who waits for whom, for how long and at which line."""
 
-from __future__ import annotations
-
 import asyncio
 import io
 import re
 import signal
 import socket
 import threading
+from collections.abc import AsyncIterator
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
@@ -40,9 +39,6 @@ from effactor.durable import Durable
 from effactor.interpreters import Simulation, simulate
 from effactor.middleware import RetryMiddleware
 from effactor.topics import Subscription, free_publish, topic
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator
 
 LINES = Path(__file__).read_text(encoding="utf-8").splitlines()
 

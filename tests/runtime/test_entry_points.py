@@ -1,7 +1,5 @@
 """Ways to reach actors: nameless systems, started instances, and messages sent to a path."""
 
-from __future__ import annotations
-
 import asyncio
 from dataclasses import dataclass
 from typing import Any

@@ -1,16 +1,15 @@
 """Programs that ask actors which live for one message, in every world."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import pickle
 import weakref
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from common import Add, Refused, log
+from worlds import World
 
 from effactor import (
     Actor,
@@ -27,14 +26,9 @@ from effactor import (
     traverse,
 )
 from effactor.errors import ActorStopped, AskFailed, AskTimeout, HandlerFailed
-from effactor.interpreters import dry_run, explore, simulate, step
+from effactor.interpreters import Simulation, dry_run, explore, simulate, step
 from effactor.programs import first_success
 from effactor_interpreters.runtime.system.actor_system import system_of
-
-if TYPE_CHECKING:
-    from worlds import World
-
-    from effactor.interpreters import Simulation
 
 
 @dataclass(frozen=True)

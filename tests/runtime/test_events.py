@@ -1,13 +1,12 @@
 """Events: who listens hears of everything once, and changes nothing."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import logging
 from collections import Counter
+from collections.abc import AsyncIterator
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from worlds import World, in_one_world
@@ -54,9 +53,6 @@ from effactor.events import (
 from effactor.interpreters import Simulation, explore, simulate
 from effactor_interpreters.runtime.state.envelope import MessageEnvelope
 from effactor_interpreters.runtime.system.actor_system import system_of
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator
 
 
 @dataclass(frozen=True)

@@ -4,11 +4,9 @@ What runs at once in them is over actors of its own, so that nothing depends on 
 first: what is left over, the order between branches, is the interpreter's to choose.
 """
 
-from __future__ import annotations
-
 import asyncio
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, TypeAlias
+from typing import Any
 
 import pytest
 from effort import scaled
@@ -19,6 +17,7 @@ from worlds import Live
 from effactor import (
     Actor,
     ActorRef,
+    ActorSystem,
     Died,
     Do,
     FailedWith,
@@ -48,13 +47,9 @@ from effactor import (
 )
 from effactor import programs as ops
 from effactor.errors import AskFailed
-from effactor.interpreters import dry_run, simulate, step
+from effactor.interpreters import Request, Simulation, dry_run, simulate, step
 from effactor.programs import Exit, acquire_release, never
 from effactor_interpreters.runtime.system.actor_system import system_of
-
-if TYPE_CHECKING:
-    from effactor import ActorSystem
-    from effactor.interpreters import Request, Simulation
 
 pytestmark = pytest.mark.search
 
@@ -131,7 +126,7 @@ NAMES = ("/a", "/b", "/c")
 small = st.integers(0, 4)
 HOUR = 3600
 
-AnyPrograms: TypeAlias = st.SearchStrategy[Program[Any, Any]]
+type AnyPrograms = st.SearchStrategy[Program[Any, Any]]
 
 
 def at(path: str) -> ActorRef[Any]:

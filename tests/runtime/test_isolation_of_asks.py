@@ -1,7 +1,5 @@
 """An ask leaves nothing behind for the next one, and overtakes nothing."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import weakref

@@ -1,10 +1,9 @@
 """The key that the attempts of a `retry` share is drawn on first use, and every reader sees it."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Callable
 from contextvars import Context, copy_context
-from typing import TYPE_CHECKING, Any
+from typing import Any
 from unittest import mock
 from uuid import uuid4
 
@@ -29,9 +28,6 @@ from effactor.events import Sent
 from effactor.interpreters import Simulation, simulate
 from effactor.programs import checkpoint, step_key
 from effactor_interpreters.live import world as live_world
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 SETTINGS: dict[str, dict[str, Any]] = {
     "plain": {},

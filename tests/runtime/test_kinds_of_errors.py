@@ -1,16 +1,16 @@
 """A handler's error reaches its asker on every path, whatever its class does with attributes."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
+from collections.abc import AsyncIterator
 from contextvars import ContextVar
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 import pytest
-from every_interpreter import dry, durable, live, simulation
+from every_interpreter import Interpreter, dry, durable, live, simulation
 from ordinary_classes import ERRORS, FalseError
+from worlds import World
 
 from effactor import (
     Actor,
@@ -20,6 +20,7 @@ from effactor import (
     MemoryMailbox,
     Message,
     Middleware,
+    Program,
     SendOptions,
     fail,
     free_ask,
@@ -32,16 +33,8 @@ from effactor import (
     pure,
     virtual,
 )
+from effactor.interpreters import Simulation
 from effactor.programs import checkpoint
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator
-
-    from every_interpreter import Interpreter
-    from worlds import World
-
-    from effactor import Program
-    from effactor.interpreters import Simulation
 
 each_kind = pytest.mark.parametrize("kind", ERRORS)
 

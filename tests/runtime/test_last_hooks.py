@@ -1,7 +1,5 @@
 """The cancellation of a handler never reaches the hooks that end its instance."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import suppress
 from functools import partial

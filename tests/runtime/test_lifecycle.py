@@ -1,7 +1,5 @@
 """How actors start, fail, restart and stop, in every world."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from dataclasses import dataclass

@@ -1,12 +1,11 @@
 """Mailboxes with rules: bounds, overflow, order, what becomes of senders that wait, threads."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from collections import deque
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, cast
+from typing import Any, cast
 
 import pytest
 from common import Open
@@ -37,9 +36,6 @@ from effactor import (
 from effactor.actors import Full, Inbox, Queued, schedule_once, stash, unstash_all
 from effactor.errors import ActorStopped, AskTimeout, Deadlock, MailboxFull, MessageDropped
 from effactor.events import DeadLettered
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
 
 
 @dataclass(frozen=True)

@@ -1,7 +1,5 @@
 """Asks of several actors by handlers that are no programs, in every world."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import Callable

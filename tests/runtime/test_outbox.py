@@ -1,11 +1,11 @@
 """The outbox: what a persistent actor's handler sends is stored with its state, and delivered."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
 from functools import partial, wraps
-from typing import TYPE_CHECKING, Any, ParamSpec
+from pathlib import Path
+from typing import Any
 from unittest import mock
 
 import pytest
@@ -47,13 +47,6 @@ from effactor_interpreters.runtime.system.actor_system import system_of
 from effactor_interpreters.storage.outbox import entries as outbox
 from effactor_interpreters.storage.transactions import execute
 
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
-    from pathlib import Path
-
-
-P = ParamSpec("P")
-
 BANK = "bank.db"
 NEWS = topic("news", str)
 ADA = virtual(Account, "ada")
@@ -61,7 +54,7 @@ BOB = virtual(Account, "bob")
 INBOX: ActorRef[Any] = ActorRef[Any].at("/inbox")
 
 
-def simulated(test: Callable[P, Awaitable[None]]) -> Callable[P, None]:
+def simulated[**P](test: Callable[P, Awaitable[None]]) -> Callable[P, None]:
     """Run a test in virtual time, on the real SQL in memory. Its receivers may raise."""
 
     @wraps(test)

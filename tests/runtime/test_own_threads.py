@@ -1,15 +1,14 @@
 """An actor with `dispatcher="thread"` has one thread, in which it can use its whole context."""
 
-from __future__ import annotations
-
 import asyncio
 import sqlite3
 import threading
+from collections.abc import Callable
 from contextlib import suppress
 from contextvars import ContextVar
 from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING, Any, NoReturn, override
+from typing import Any, NoReturn, override
 
 import pytest
 from waiting import until
@@ -32,9 +31,6 @@ from effactor.agents import AgentActor, Task
 from effactor.errors import ActorStopped, AskTimeout
 from effactor.events import Delivered
 from effactor.interpreters import Simulation, simulate
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 TENANT: ContextVar[str] = ContextVar("tenant", default="nobody")
 

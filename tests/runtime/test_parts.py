@@ -1,14 +1,15 @@
 """A system calls the methods of its parts when `Part` says so, and knows no feature by name."""
 
-from __future__ import annotations
-
 import asyncio
 import io
 import math
-from typing import TYPE_CHECKING, Any, override
+from collections.abc import Awaitable, Callable, Mapping
+from pathlib import Path
+from typing import Any, override
 
 import pytest
 from persistent_counter import Counter
+from worlds import World
 
 from effactor import (
     Actor,
@@ -26,17 +27,10 @@ from effactor.durable import Durable
 from effactor.errors import ActorStopped, AskTimeout, HandlerFailed
 from effactor.interpreters import trace_messages
 from effactor.topics import topic
+from effactor_interpreters.fibers.fiber import Fiber
+from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.parts import Instruments, Part, Parts, Reading
 from effactor_interpreters.runtime.system.actor_system import system_of
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Mapping
-    from pathlib import Path
-
-    from worlds import World
-
-    from effactor_interpreters.fibers.fiber import Fiber
-    from effactor_interpreters.runtime.state.cell import Cell
 
 
 class Echo(Actor[int]):

@@ -1,15 +1,15 @@
 """Pools: several workers behind one mailbox."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Coroutine
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from common import outcome
 from effort import SEED, scaled
 from waiting import until
+from worlds import World
 
 from effactor import (
     Actor,
@@ -30,15 +30,8 @@ from effactor import (
     pool,
 )
 from effactor.errors import ActorNotFound, ActorStopped, Deadlock, MailboxFull
-from effactor.interpreters import explore
+from effactor.interpreters import Simulation, explore
 from effactor_interpreters.runtime.system.actor_system import system_of
-
-if TYPE_CHECKING:
-    from collections.abc import Coroutine
-
-    from worlds import World
-
-    from effactor.interpreters import Simulation
 
 
 @dataclass(frozen=True)

@@ -1,7 +1,5 @@
 """Programs of any shape end, and messages keep what belongs to them, in every world."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import logging

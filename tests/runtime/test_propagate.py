@@ -1,7 +1,5 @@
 """`ActorSystem(propagate=...)`: context variables follow messages and programs."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from contextvars import Context, ContextVar

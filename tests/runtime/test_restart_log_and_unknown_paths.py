@@ -1,7 +1,5 @@
 """Production logs each restart once, and each tell or stop to a path that never existed."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from contextlib import suppress

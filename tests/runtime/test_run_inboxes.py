@@ -1,7 +1,5 @@
 """`free_inbox` in memory: who can receive, when an inbox closes, and what its ref refuses."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import pickle

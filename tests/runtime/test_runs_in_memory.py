@@ -1,7 +1,5 @@
 """What is special about `system.runs`. `test_same_runs.py` has what it shares with `Durable`."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import logging

@@ -1,7 +1,5 @@
 """What the runtime only reports goes to an observer, which a world need not implement."""
 
-from __future__ import annotations
-
 import inspect
 from annotationlib import Format
 from types import NoneType

@@ -1,17 +1,17 @@
 """Messages that wait for a persistent actor share a commit; an unchanged state is not written."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from pathlib import Path
+from typing import Any
 
 import pytest
 from common import between_messages
 from lease_rows import end_leases, query
 from waiting import eventually
-from worlds import WORLDS, marks_of
+from worlds import WORLDS, World, marks_of
 
 from effactor import Actor, ActorRef, ActorSystem, Message, SendOptions, handler, virtual
 from effactor.errors import ActorStopped, StoreFailed
@@ -19,15 +19,8 @@ from effactor_interpreters.runtime.handling import shared_commits
 from effactor_interpreters.runtime.persistence.stores import stores_of
 from effactor_interpreters.runtime.system.actor_system import system_of
 from effactor_interpreters.storage.sqlite import database as sqlite
+from effactor_interpreters.storage.store import ActorCommit, LeasedActor, StoredName
 from effactor_interpreters.storage.values import Values
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from pathlib import Path
-
-    from worlds import World
-
-    from effactor_interpreters.storage.store import ActorCommit, LeasedActor, StoredName
 
 LIVE_WORLDS = [pytest.param(one, id=one.name, marks=marks_of(one)) for one in WORLDS[0:3:2]]
 

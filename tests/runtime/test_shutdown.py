@@ -1,7 +1,5 @@
 """The end of a system: every mode, called from everywhere, in every world."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The state of a persistent actor never shares an object with a message or a reply."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Any
 

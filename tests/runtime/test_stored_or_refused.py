@@ -1,12 +1,11 @@
 """What looks stored is stored, or it is refused before anything is lost."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from contextlib import suppress
 from itertools import count
-from typing import TYPE_CHECKING, Any
+from pathlib import Path
+from typing import Any
 
 import pytest
 from lives import simulated
@@ -16,9 +15,6 @@ from effactor.durable import Durable
 from effactor.errors import Unencodable
 from effactor.interpreters import simulate
 from effactor.topics import Codec, free_publish, free_subscribe, topic
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 SHOP = "shop.db"
 NOTES = topic("notes", object)

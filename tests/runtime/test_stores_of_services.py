@@ -4,8 +4,6 @@ A service is known by what its process has imported. So each `Process` here repl
 imported classes, and one test starts real processes.
 """
 
-from __future__ import annotations
-
 import asyncio
 import subprocess
 import sys

@@ -1,15 +1,15 @@
 """Streams of replies: items in order, never too many at once, and nobody left behind."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
+from collections.abc import AsyncIterator
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from common import Run
 from returns.maybe import Nothing, Some
+from worlds import World
 
 from effactor import (
     Actor,
@@ -43,11 +43,6 @@ from effactor.errors import (
 from effactor.faults import Faults
 from effactor.interpreters import Simulation, dry_run, explore, simulate
 from effactor_interpreters.runtime.system.actor_system import system_of
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator
-
-    from worlds import World
 
 
 class Declared(Exception):

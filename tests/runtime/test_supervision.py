@@ -1,21 +1,23 @@
 """Who decides about an actor that failed, and what becomes of it, in every world."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import weakref
+from collections.abc import Awaitable, Callable, Iterable
 from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
-from typing import TYPE_CHECKING, Any, ClassVar
+from typing import Any, ClassVar
 
 import pytest
 from common import log
 from effort import SEED, scaled
+from worlds import World
 
 from effactor import (
     Actor,
+    ActorRef,
+    ActorSystem,
     AllForOneStrategy,
     Directive,
     Do,
@@ -32,16 +34,8 @@ from effactor import (
 )
 from effactor.actors import RestForOneStrategy, SupervisorStrategy
 from effactor.errors import ActorNotFound, ActorStopped, AskTimeout
-from effactor.interpreters import explore, simulate
+from effactor.interpreters import Simulation, explore, simulate
 from effactor_interpreters.runtime.system.actor_system import system_of
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Iterable
-
-    from worlds import World
-
-    from effactor import ActorRef, ActorSystem
-    from effactor.interpreters import Simulation
 
 
 @dataclass(frozen=True)

@@ -1,12 +1,11 @@
 """Handlers and calls that swallow their cancellation are ended all the same, in every world."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
+from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 import pytest
 from common import log
@@ -26,9 +25,6 @@ from effactor import (
 )
 from effactor.actors import CancellationToken
 from effactor.errors import ActorStopped, AskCancelled
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
 
 
 @dataclass(frozen=True)

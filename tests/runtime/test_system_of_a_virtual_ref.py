@@ -1,11 +1,10 @@
 """The methods of a virtual ref use the one system that can be meant, and never guess."""
 
-from __future__ import annotations
-
 import asyncio
 import pickle
+from collections.abc import Coroutine
 from contextvars import Context
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from lives import as_main, life, simulated
@@ -13,9 +12,6 @@ from lives import as_main, life, simulated
 from effactor import Actor, ActorStopped, ActorSystem, free_call, free_now, virtual
 from effactor.durable import Durable
 from effactor.errors import RunStuck, UnboundRef
-
-if TYPE_CHECKING:
-    from collections.abc import Coroutine
 
 
 class Witness(Actor[str]):

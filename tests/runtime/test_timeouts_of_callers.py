@@ -1,7 +1,5 @@
 """A caller's timeout ends the caller's wait, and never changes a running handler."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable
 from functools import partial

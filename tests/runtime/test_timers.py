@@ -1,7 +1,5 @@
 """Messages that are told later, in every world."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 import pickle

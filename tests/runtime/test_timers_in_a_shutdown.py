@@ -1,18 +1,14 @@
 """Heartbeats do not hold up a graceful shutdown, and work that waits for a tick still finishes."""
 
-from __future__ import annotations
-
 import asyncio
-from typing import TYPE_CHECKING, Any
+from collections.abc import Awaitable
+from typing import Any
 
 import pytest
 from common import now
 
 from effactor import Actor, ActorSystem, VirtualActorRegistry, pool
 from effactor.actors import stash
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable
 
 ticks: list[float] = []
 

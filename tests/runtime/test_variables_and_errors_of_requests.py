@@ -1,24 +1,17 @@
 """Who has whose context variables, and that an error is chained only within its own request."""
 
-from __future__ import annotations
-
 import asyncio
 import traceback
+from collections.abc import Awaitable, Callable
 from contextvars import ContextVar, Token
 from functools import partial
-from typing import TYPE_CHECKING, Any, override
+from typing import Any, override
 
 import pytest
+from worlds import World
 
-from effactor import Actor, ActorSystem, actormethod, flow, free_ask, virtual
+from effactor import Actor, ActorRef, ActorSystem, actormethod, flow, free_ask, virtual
 from effactor.agents import AgentActor, AgentSystem, Task
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
-
-    from worlds import World
-
-    from effactor import ActorRef
 
 JOB: ContextVar[str] = ContextVar("job")  # without a default, so only a token can unset it
 USER: ContextVar[str] = ContextVar("user")

@@ -1,13 +1,12 @@
 """What virtual actors promise, in every world."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import math
+from collections.abc import AsyncIterator, Iterable
 from contextvars import ContextVar
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Never, cast
+from typing import Any, Never, cast
 
 import pytest
 from returns.maybe import Some
@@ -47,6 +46,7 @@ from effactor.actors import (
     free_ask_stream,
     stash,
 )
+from effactor.actors._ref import HowToStop
 from effactor.errors import (
     ActorStopped,
     AskCancelled,
@@ -58,12 +58,6 @@ from effactor.errors import (
 from effactor.events import Started
 from effactor_interpreters.runtime.actors.finding import ref_at
 from effactor_interpreters.runtime.system.actor_system import system_of
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Iterable
-
-    from effactor.actors._ref import HowToStop
-
 
 log: list[Any] = []
 database: dict[str, list[Any]] = {}

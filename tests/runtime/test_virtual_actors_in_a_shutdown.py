@@ -1,11 +1,10 @@
 """A graceful shutdown starts virtual actors for the work that it finishes, and stops them again."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
+from pathlib import Path
 from random import Random
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 import pytest
 from common import now
@@ -24,13 +23,8 @@ from effactor import (
     free_tell,
     virtual,
 )
-from effactor.actors import stash
+from effactor.actors import ShutdownMode, stash
 from effactor.errors import Deadlock
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from effactor.actors import ShutdownMode
 
 log: list[str] = []
 last_words: dict[str, Job] = {}  # what each actor does in its next `on_stopped`

@@ -1,7 +1,5 @@
 """`virtual()`, a ref that is plain data, and the factories of virtual actors."""
 
-from __future__ import annotations
-
 import asyncio
 import pickle
 from contextvars import ContextVar

@@ -1,7 +1,5 @@
 """Death watch and join: who hears of an actor's end, in every world."""
 
-from __future__ import annotations
-
 import asyncio
 import pickle
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Tracebacks, the dump and asyncio's tools say where a workflow waits."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 from contextlib import redirect_stdout

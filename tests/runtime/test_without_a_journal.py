@@ -1,12 +1,11 @@
 """Signals, `Again` and `step_key` in the interpreters that are not durable."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import weakref
+from collections.abc import Callable
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
@@ -41,9 +40,6 @@ from effactor._steps.work import KeyedWork
 from effactor.errors import ActorStopped, Deadlock, Livelock, MissingAnswer
 from effactor.interpreters import Simulation, dry_run, explore, simulate, step
 from effactor.programs import Again, Patched, Signal, acquire_release, free_patched, never, step_key
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 DAY = 86_400.0
 APPROVAL = free_wait_for_signal("approved").timeout(7 * DAY)

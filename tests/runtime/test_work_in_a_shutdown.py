@@ -1,14 +1,13 @@
 """A graceful shutdown finishes what the system has accepted: programs, groups and stream agents."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
-from typing import TYPE_CHECKING, Any
+from collections.abc import Callable
+from typing import Any
 
 import pytest
 from common import now
-from worlds import FakeClockLoop
+from worlds import FakeClockLoop, World
 
 from effactor import (
     Actor,
@@ -24,6 +23,7 @@ from effactor import (
     pure,
     race,
 )
+from effactor.actors import ShutdownMode
 from effactor.brokers import MemoryBroker
 from effactor.coordination import Semaphore
 from effactor.errors import ActorStopped
@@ -31,13 +31,6 @@ from effactor.programs import Again
 from effactor.schedules import spaced
 from effactor.stream_agents import App, StreamT
 from effactor.topics import Subscription, free_publish, free_subscribe, free_unsubscribe, topic
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from worlds import World
-
-    from effactor.actors import ShutdownMode
 
 log: list[Any] = []
 

@@ -1,12 +1,10 @@
 """The laws of schedules, up to what they decide: seen by listing their delays."""
 
-from __future__ import annotations
-
 import pickle
 from collections.abc import Callable
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
-from typing import Any, TypeAlias
+from typing import Any
 
 import pytest
 from hypothesis import given
@@ -15,7 +13,7 @@ from hypothesis import strategies as st
 from effactor import Program, exponential, fail, free_call, programs, recurs, run_free, spaced
 from effactor.schedules import Schedule, fixed
 
-AnySchedule: TypeAlias = Schedule[Any]
+type AnySchedule = Schedule[Any]
 
 
 def is_even(given: int) -> bool:

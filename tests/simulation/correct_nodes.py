@@ -8,8 +8,6 @@ surviving task or thread of an earlier incarnation would store an entry twice. T
 port, and they wait inside a transaction or a lock. They catch only errors of the network.
 """
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import sqlite3
@@ -17,12 +15,10 @@ import ssl
 import threading
 import time
 from collections import Counter
+from collections.abc import Awaitable, Callable
 from contextlib import closing, suppress
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
+from typing import Any, Final, NamedTuple
 
 ADDRESS: Final = ("127.0.0.1", 7000)
 ENTRIES: Final = 2

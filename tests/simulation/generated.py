@@ -1,7 +1,5 @@
 """Small concurrent programs, made at random: what strategies are compared by."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections.abc import Callable

@@ -4,8 +4,6 @@ Unlike the tests of `benchmarks/bugs/large_tests`, its workflows affect each oth
 cache of prices.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any, Final

@@ -1,19 +1,15 @@
 """An actor in which a test can run any code, for the tests of ownership and of the network."""
 
-from __future__ import annotations
-
 import inspect
-from typing import TYPE_CHECKING, Any, Literal, TypeAlias
+from collections.abc import Callable
+from typing import Any, Literal
 
 import pytest
 
 from effactor import Actor, ActorRef
 from effactor.interpreters import explore
 
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-Order: TypeAlias = Literal["any", "asyncio"]
+type Order = Literal["any", "asyncio"]
 
 ORDERS = pytest.mark.parametrize("order", ["any", "asyncio"])
 

@@ -6,11 +6,10 @@ finds the least number of deviations of each by trying all schedules with fewer,
 strategy find failures of it with several seeds, and prints how many are shrunk to that.
 """
 
-from __future__ import annotations
-
 import argparse
 import sys
 from collections import Counter
+from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any
 
 from simulation.generated import MAX_DELAY, generated
@@ -20,8 +19,6 @@ from effactor.errors import Violation
 from effactor.interpreters import explore
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
-
     from effactor.interpreters import Simulation
 
 

@@ -1,7 +1,5 @@
 """How far failures are shrunk, against the least number of deviations that a program needs."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Literal

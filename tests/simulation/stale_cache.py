@@ -1,16 +1,11 @@
 """A service whose cache stays stale if one request is held back for all steps of a writer."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import AsyncGenerator, Awaitable, Callable
 from contextlib import asynccontextmanager
 from functools import partial
-from typing import TYPE_CHECKING
 
-if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator, Awaitable, Callable
-
-    Request = Callable[[str], Awaitable[str]]
+type Request = Callable[[str], Awaitable[str]]
 
 PORT = 5432
 

@@ -1,14 +1,13 @@
 """What a task does after its run has ended is no error of the process."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import sys
+from collections.abc import AsyncGenerator, Awaitable, Callable
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
@@ -16,9 +15,6 @@ from effactor import Actor, ActorSystem, free_call, stream_agents
 from effactor.durable import Durable
 from effactor.errors import Livelock
 from effactor.interpreters import Simulation, explore, simulate
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator, Awaitable, Callable
 
 
 def test_an_error_in_the_cleanup_of_an_abandoned_task_is_not_printed(

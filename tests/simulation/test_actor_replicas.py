@@ -1,10 +1,8 @@
 """Each system with a store is a replica, which a test or a search can kill and pause."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Awaitable, Callable
 from contextlib import AsyncExitStack, suppress
-from typing import TYPE_CHECKING
 
 import pytest
 
@@ -19,16 +17,12 @@ from effactor import (
     recurs,
     virtual,
 )
+from effactor.actors._supervision import ShutdownMode
 from effactor.durable import Durable
 from effactor.errors import ActorStopped, AskFailed, Violation
 from effactor.faults import Faults
 from effactor.interpreters import Simulation, explore, replay, simulate
 from effactor.programs import buggify
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
-
-    from effactor.actors._supervision import ShutdownMode
 
 URL = "postgresql://db/shop"
 OTHER_URL = "postgresql://db/archive"

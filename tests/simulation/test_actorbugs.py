@@ -1,7 +1,5 @@
 """The bug benchmark: each bug is one, is found, and is not in its twin."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import get_args
 

@@ -1,7 +1,5 @@
 """A node that binds to all interfaces is reached by the name of its actor."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import time

@@ -1,7 +1,5 @@
 """`sim.answer` and `dry_run(answers=)` use a key, or refuse it with the way out."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Any
 

@@ -1,18 +1,13 @@
 """In each kind of diagram an ask differs from a tell, and the busiest actors get the lanes."""
 
-from __future__ import annotations
-
 import re
 import tracemalloc
-from typing import TYPE_CHECKING
 
 from effactor.traces import Trace, TraceRecord
+from effactor.traces._record import Kind
 from effactor.traces._sequence import DrawnRun, runs_html
 from effactor.traces._steps import index_steps, steps_of
 from effactor_interpreters.simulation.reports.diagram import sequence
-
-if TYPE_CHECKING:
-    from effactor.traces._record import Kind
 
 ASK = TraceRecord(1, "ask", "/a", "/b", "put")
 REPLY = TraceRecord(2, "reply", "/b", "/a", None)

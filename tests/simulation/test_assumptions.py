@@ -1,14 +1,13 @@
 """What `order` and `max_delay` let vary, and what verdicts and findings say about it."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 import random
 import selectors
+from collections.abc import Callable, Coroutine
 from contextlib import suppress
 from functools import partial, wraps
-from typing import TYPE_CHECKING, Any, override
+from typing import Any, override
 
 import anyio
 import anyio.lowlevel
@@ -21,10 +20,7 @@ from effactor.errors import AskTimeout, Livelock
 from effactor.interpreters import explore, replay, simulate
 from effactor_interpreters.simulation.choices.token import decode
 
-if TYPE_CHECKING:
-    from collections.abc import Callable, Coroutine
-
-    Test = Callable[[], Coroutine[Any, Any, None]]
+type Test = Callable[[], Coroutine[Any, Any, None]]
 
 ORDERS = pytest.mark.parametrize("order", ["any", "asyncio"])
 

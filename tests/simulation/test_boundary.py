@@ -2,8 +2,6 @@
 
 # ruff: noqa: PLW0108 - a lambda looks the name up when it is called: inside
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import inspect
@@ -20,9 +18,11 @@ import sys
 import threading
 import time
 import uuid
+from collections.abc import Callable
 from datetime import UTC, datetime, timedelta, timezone
+from pathlib import Path
 from types import FunctionType, ModuleType
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from simulation import time_by_name as by_name
@@ -31,10 +31,6 @@ from effactor import Actor, free_ask, handler, pure
 from effactor.errors import Deadlock, EscapedEffect
 from effactor.interpreters import Simulation, explore, simulate
 from effactor_interpreters.simulation.sandbox.threads import handover
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from pathlib import Path
 
 BEGIN = datetime(2000, 1, 1, tzinfo=UTC)
 EPOCH = BEGIN.timestamp()

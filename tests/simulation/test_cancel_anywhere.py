@@ -1,7 +1,5 @@
 """`cancel_anywhere`: the simulator chooses the await at which a task is cancelled, or none."""
 
-from __future__ import annotations
-
 import asyncio
 import inspect
 from typing import Any

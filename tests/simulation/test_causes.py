@@ -1,11 +1,10 @@
 """A report names what made the failure, and who suffers from it."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Callable
 from itertools import count
 from types import SimpleNamespace
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import anyio
 import pytest
@@ -17,9 +16,6 @@ from effactor.errors import AskFailed, AskTimeout, EscapedEffect, Livelock
 from effactor.faults import Faults
 from effactor.interpreters import Simulation, SimulationFailure, explore
 from effactor_interpreters.simulation.faults.events import names_of_faults
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 
 class Counter(Actor[Get | Put]):

@@ -1,9 +1,8 @@
 """A token of an earlier version of a program finds the same events, or says that it has not."""
 
-from __future__ import annotations
-
+from collections.abc import Callable
 from functools import cache
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from faults.programs import Account, Add, Get, Set
@@ -11,12 +10,7 @@ from faults.programs import Account, Add, Get, Set
 from effactor import Actor, ActorRef, Do, free_ask, free_log, free_tell, program
 from effactor.errors import BadToken, NonDeterminism, Violation
 from effactor.faults import Faults
-from effactor.interpreters import explore, replay
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor.interpreters import Simulation
+from effactor.interpreters import Simulation, explore, replay
 
 
 def buys(edit: str, account: ActorRef[Any], journal: ActorRef[Any], *, by_tell: bool) -> Any:

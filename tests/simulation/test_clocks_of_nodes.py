@@ -1,7 +1,5 @@
 """All that an actor owns reads the actor's clock."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 import time

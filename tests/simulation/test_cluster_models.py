@@ -1,7 +1,5 @@
 """The benchmark of clusters: each bug needs a fault, and is not in its twin."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import closing
 from functools import partial

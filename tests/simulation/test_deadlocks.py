@@ -1,9 +1,8 @@
 """A deadlock says who waits for whom, who holds what, and shows the circle first."""
 
-from __future__ import annotations
-
+from collections.abc import Callable
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
@@ -13,6 +12,7 @@ from effactor import (
     Do,
     MemoryMailbox,
     Message,
+    Program,
     free_ask,
     free_sleep,
     free_tell,
@@ -23,13 +23,7 @@ from effactor import (
 )
 from effactor.coordination import Deferred, Queue, Semaphore
 from effactor.errors import AskFailed, Deadlock
-from effactor.interpreters import explore, simulate
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor import Program
-    from effactor.interpreters import Simulation
+from effactor.interpreters import Simulation, explore, simulate
 
 
 @dataclass(frozen=True)

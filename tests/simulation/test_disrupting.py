@@ -1,25 +1,21 @@
 """`Disrupting` has faults and holds back links at a random rate, from the start of a search."""
 
-from __future__ import annotations
-
 import asyncio
 import math
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
 from effactor import Actor, free_ask
 from effactor.faults import Faults
+from effactor.interpreters import Simulation
 from effactor.programs import buggify
 from effactor_interpreters.simulation.exploration.search_loop import SearchOutcome, search
 from effactor_interpreters.simulation.exploration.trials import Trials
 from effactor_interpreters.simulation.sandbox.guard import guarded
 from effactor_interpreters.simulation.scenario.arguments import as_scenario
 from effactor_interpreters.simulation.strategies.disrupting import Disrupting
-
-if TYPE_CHECKING:
-    from effactor.interpreters import Simulation
-    from effactor_interpreters.simulation.strategies.strategy import Strategy
+from effactor_interpreters.simulation.strategies.strategy import Strategy
 
 pytestmark = pytest.mark.search
 

@@ -1,7 +1,5 @@
 """When a test has returned, running handlers finish, and then the actors stop."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 import socket

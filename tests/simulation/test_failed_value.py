@@ -1,7 +1,5 @@
 """A failed simulation has no value, and its error explains itself."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, make_dataclass
 from traceback import extract_tb
 from unittest import mock

@@ -1,12 +1,11 @@
 """The page of a failure says only what has happened, and never takes the place of the failure."""
 
-from __future__ import annotations
-
 import asyncio
 from dataclasses import dataclass, replace
 from decimal import Decimal
 from enum import Flag
-from typing import TYPE_CHECKING, NoReturn, override
+from pathlib import Path
+from typing import NoReturn, override
 
 import pytest
 from failure_kinds import Card, Debit, failure_of, two_buyers, two_payments
@@ -14,16 +13,12 @@ from failure_kinds import Card, Debit, failure_of, two_buyers, two_payments
 from effactor import free_call
 from effactor._internal.quoting import redact_with
 from effactor.errors import AskFailed
+from effactor.interpreters import Simulation, SimulationFailure
 from effactor.traces._record import TraceRecord
 from effactor.traces._snapshot import ValueChange, snapshot_of, snapshot_of_text
 from effactor.traces._steps import DiagramStep, StepKind, index_steps, steps_of
 from effactor_interpreters.simulation.reports.observer import StepObserver
 from effactor_interpreters.simulation.reports.story import _late_message, story_of, story_of_crash
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from effactor.interpreters import Simulation, SimulationFailure
 
 pytestmark = pytest.mark.search
 

@@ -1,13 +1,11 @@
 """The page about a failure: two runs side by side, safe to open, readable for everybody."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 from dataclasses import dataclass, field
 from functools import cache, partial
 from html.parser import HTMLParser
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 from failure_kinds import KINDS, failure_of, two_orders
@@ -18,9 +16,6 @@ from effactor.interpreters import Simulation, SimulationFailure, simulate
 from effactor.testing import cancel_anywhere
 from effactor_interpreters.simulation.choices.servers import NO_SERVERS
 from effactor_interpreters.simulation.exploration.watching import observe
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 HOSTILE = (
     '</title></style></svg><script>alert("1")</script><img src=x onerror=alert(2)>&lt;\x00\u202e'

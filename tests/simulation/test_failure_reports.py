@@ -1,12 +1,12 @@
 """A failure is told in one screen, drawn, and put on a page that is safe to open."""
 
-from __future__ import annotations
-
 import asyncio
 import re
+from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from pathlib import Path
+from typing import Any
 
 import pytest
 from racing_scenarios import Counter, Get, Set
@@ -27,10 +27,6 @@ from effactor import (
 from effactor.errors import AskFailed, AskTimeout, Deadlock, Violation
 from effactor.faults import Faults
 from effactor.interpreters import Simulation, SimulationFailure, explore
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from pathlib import Path
 
 
 @program

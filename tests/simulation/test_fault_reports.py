@@ -3,11 +3,10 @@
 The actors keep a diary, so the oracle does not depend on how the simulator counts its steps.
 """
 
-from __future__ import annotations
-
 import re
+from collections.abc import Callable
 from datetime import UTC, datetime
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from cronsim import CronSim
@@ -19,9 +18,6 @@ from effactor.interpreters import Simulation, SimulationFailure, explore, replay
 from effactor_interpreters.simulation.choices.conditions import Conditions
 from effactor_interpreters.simulation.exploration.explore import failure_with_racers
 from effactor_interpreters.simulation.exploration.trials import Trials
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 pytestmark = pytest.mark.search
 

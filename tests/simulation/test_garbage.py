@@ -1,7 +1,5 @@
 """The garbage collector does not start by itself during a run."""
 
-from __future__ import annotations
-
 import gc
 import time
 

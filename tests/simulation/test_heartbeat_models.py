@@ -1,7 +1,5 @@
 """The benchmark with heartbeats: each bug is a matter of order, and is not in its twin."""
 
-from __future__ import annotations
-
 import pytest
 from effort import SEED, scaled
 

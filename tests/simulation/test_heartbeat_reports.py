@@ -1,17 +1,17 @@
 """Among heartbeats, a report names only those that race, and folds the ticks that do not matter."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 import re
 import time
+from collections.abc import Callable
 from dataclasses import replace
 from functools import cache, partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
+from benchmarks.bugs.actorbugs import Bug
 from benchmarks.bugs.heartbeats.catalogue import BESIDE_HEARTBEATS, MODELS
 from effactor import Actor, ActorRef, ActorSystem, Do, free_sleep, free_tell, program, virtual
 from effactor.interpreters import Simulation, SimulationFailure, explore, replay, simulate
@@ -19,11 +19,6 @@ from effactor_interpreters.simulation.reports.facts import RacingPoints
 from effactor_interpreters.simulation.reports.failure_page import compare_runs
 from effactor_interpreters.simulation.reports.ticks import heartbeats_of
 from effactor_interpreters.simulation.shrinking import racers as racer_search
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from benchmarks.bugs.actorbugs import Bug
 
 pytestmark = pytest.mark.search
 

@@ -1,7 +1,5 @@
 """A test fails if a fallback hides the crash of an actor, or if a handler forgets its reply."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Callable, Hashable
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The code of a module that is first imported in a simulation runs outside of it."""
 
-from __future__ import annotations
-
 import asyncio
 import importlib
 import os
@@ -9,16 +7,14 @@ import platform
 import random
 import sys
 import time
-from typing import TYPE_CHECKING, Any
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Any
 
 import pytest
 
 from effactor.errors import EscapedEffect
 from effactor.interpreters import simulate
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-    from pathlib import Path
 
 LAZY = """
 import asyncio, os, random, threading, time

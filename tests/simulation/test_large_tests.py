@@ -3,15 +3,14 @@
 The gate plants each race in a small test, and the campaign in a large one.
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
 import subprocess
 import sys
+from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from effort import SEED, sample
@@ -29,9 +28,6 @@ from benchmarks.bugs.large_tests.timed import TIMED_RACES, TIMED_STYLES
 from effactor import Do, gather, program
 from effactor.durable import Durable
 from effactor.interpreters import Simulation, SimulationFailure, explore, replay
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 pytestmark = pytest.mark.search
 

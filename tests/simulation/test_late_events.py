@@ -1,25 +1,20 @@
 """The search holds back one request or one task while all others continue."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 import socket
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import anyio
 import pytest
 from simulation.stale_cache import connection, serving, stale_cache
 
-from effactor.interpreters import explore, replay
+from effactor.interpreters import Verdict, explore, replay
 from effactor_interpreters.simulation.exploration.search_loop import search
 from effactor_interpreters.simulation.exploration.trials import Trials
 from effactor_interpreters.simulation.scenario.arguments import as_scenario
 from effactor_interpreters.simulation.strategies.pausing import Pausing
-
-if TYPE_CHECKING:
-    from effactor.interpreters import Verdict
 
 pytestmark = pytest.mark.search
 

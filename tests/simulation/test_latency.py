@@ -1,7 +1,5 @@
 """`latency=` gives packets and messages a time from the seed."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import threading

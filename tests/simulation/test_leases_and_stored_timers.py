@@ -1,13 +1,11 @@
 """The simulator treats stored timers like others, and explains what replicas wait and race for."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import AsyncGenerator
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from dataclasses import dataclass
 from functools import partial
 from itertools import cycle, product
-from typing import TYPE_CHECKING
 
 import pytest
 from effort import SEED, sample
@@ -17,9 +15,6 @@ from effactor.actors import SendOptions
 from effactor.errors import ActorStopped, AskFailed, AskTimeout, Deadlock, Livelock
 from effactor.faults import Faults
 from effactor.interpreters import Simulation, explore, simulate
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator
 
 on_one_and_three = pytest.mark.parametrize("names", ["a", "abc"])
 

@@ -1,7 +1,5 @@
 """Each text that the diagram of a failure cuts is spelled out in a legend."""
 
-from __future__ import annotations
-
 import html
 import re
 from dataclasses import dataclass

@@ -1,25 +1,21 @@
 """The sets of an installed asyncio library have the same order in each run."""
 
-from __future__ import annotations
-
 import asyncio
 import copy
 import importlib
 import operator
 import py_compile
 import sys
+from collections.abc import Callable, Iterator
 from itertools import count
-from typing import TYPE_CHECKING, Any
+from pathlib import Path
+from typing import Any
 from weakref import WeakSet
 
 import pytest
 from simulation.auditing import auditing
 
 from effactor.interpreters import explore, simulate
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-    from pathlib import Path
 
 SOURCE = """
 import asyncio

@@ -1,11 +1,10 @@
 """Where the simulator differs from production: each claim of the page that says so."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 import time
-from typing import TYPE_CHECKING, Any
+from collections.abc import Callable
+from typing import Any
 
 import pytest
 import worlds
@@ -27,9 +26,6 @@ from effactor import (
 from effactor.errors import AskTimeout, Livelock
 from effactor.events import SystemEvent
 from effactor.interpreters import Simulation, explore, simulate
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 
 class Slow(Actor[Put]):

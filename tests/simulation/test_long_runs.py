@@ -1,7 +1,5 @@
 """A run whose time passes gets more steps, but only during its first minute."""
 
-from __future__ import annotations
-
 import asyncio
 from functools import partial
 from typing import Any

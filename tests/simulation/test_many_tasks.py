@@ -1,12 +1,11 @@
 """A step does not get dearer with the number of tasks, and the verdict says what is left out."""
 
-from __future__ import annotations
-
 import asyncio
 import cProfile
 import sys
+from collections.abc import Callable, Coroutine
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
@@ -14,10 +13,7 @@ from effactor import Actor, free_sleep, recurs
 from effactor.interpreters import Simulation, explore, simulate
 from effactor_interpreters.simulation.events.timers import MAX_OFFERED
 
-if TYPE_CHECKING:
-    from collections.abc import Callable, Coroutine
-
-    Clients = Callable[[int], Coroutine[Any, Any, None]]
+type Clients = Callable[[int], Coroutine[Any, Any, None]]
 
 
 async def sleeping(clients: int) -> None:

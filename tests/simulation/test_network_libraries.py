@@ -1,7 +1,5 @@
 """Published clients and servers run unchanged on the network in memory, both in one test."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 from importlib import import_module

@@ -1,19 +1,15 @@
 """A protocol gets no data before the call that makes its transport returns, live or simulated."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
-from typing import TYPE_CHECKING, Literal, override
+from collections.abc import Awaitable, Callable
+from typing import Literal, override
 
 import pytest
 from effort import SEED, scaled
 
 from effactor import Actor, ActorSystem
 from effactor.interpreters import explore
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
 
 ANY_PORT = ("127.0.0.1", 0)
 

@@ -1,11 +1,11 @@
 """Correct nodes pass under all kinds of faults: on asyncio, on threads, with SQLite, over TLS."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Awaitable, Callable
 from functools import partial
 from itertools import count
-from typing import TYPE_CHECKING, Final
+from pathlib import Path
+from typing import Final
 
 import pytest
 from effort import SEED
@@ -14,10 +14,6 @@ from simulation.correct_nodes import ENTRIES, SERVICES, Disk, Entry, Service
 from effactor import Actor
 from effactor.faults import Faults
 from effactor.interpreters import Simulation, Verdict, explore
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
-    from pathlib import Path
 
 # A node that crashes does not close its database.
 pytestmark = pytest.mark.filterwarnings("ignore:unclosed database:ResourceWarning")

@@ -1,7 +1,5 @@
 """A report draws each node in one column and each packet as an arrow, and names no port."""
 
-from __future__ import annotations
-
 import asyncio
 import gzip
 import json
@@ -11,22 +9,18 @@ import re
 import socket
 import threading
 import zlib
+from collections.abc import Callable
 from contextlib import closing, suppress
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from simulation.test_fault_reports import DIARY, assert_window_is_true, failure_of, window_of
 
 from effactor import Actor, ActorStopped
 from effactor.faults import Faults
-from effactor.interpreters import explore, replay, simulate
+from effactor.interpreters import Simulation, SimulationFailure, explore, replay, simulate
 from effactor_interpreters.simulation.events.packet_words import readable_words
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor.interpreters import Simulation, SimulationFailure
 
 ADDRESS = ("127.0.0.1", 7000)
 

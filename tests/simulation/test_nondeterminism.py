@@ -1,14 +1,13 @@
 """A schedule that does not determine its run is found, and its likely cause is named."""
 
-from __future__ import annotations
-
 import os
 import random
 import subprocess
 import sys
 import time
+from collections.abc import Callable
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from simulation.auditing import auditing
@@ -19,9 +18,6 @@ from effactor.interpreters import Simulation, explore
 from effactor_interpreters.simulation.exploration import audit
 from effactor_interpreters.simulation.exploration.audit import ADDRESS, CHANCE, CLOCK, ORDER
 from effactor_interpreters.simulation.servers.connections import LEFTOVER_STATE
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 
 class Echo(Actor[Any]):

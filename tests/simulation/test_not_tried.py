@@ -1,7 +1,5 @@
 """The lines `not tried` have one home, and each says what a user can do about it."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """A failure names the message or the signal that the test has forgotten to wait for or to send."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

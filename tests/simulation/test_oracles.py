@@ -3,11 +3,10 @@
 # What a wrong call takes has no type, and neither has the lambda that makes it.
 # pyright: reportUnknownLambdaType=false, reportUnknownMemberType=false
 
-from __future__ import annotations
-
 import pickle
+from collections.abc import Callable
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
@@ -26,13 +25,8 @@ from effactor import (
     program,
 )
 from effactor.errors import Violation
-from effactor.interpreters import explore, replay, simulate
+from effactor.interpreters import Simulation, explore, replay, simulate
 from effactor.testing import worlds
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor.interpreters import Simulation
 
 
 @dataclass(frozen=True)

@@ -1,7 +1,5 @@
 """`SimulatedRun.outcome` is the exit that a dry run and `exit()` give for the same program."""
 
-from __future__ import annotations
-
 from typing import Any, Never
 
 import pytest

@@ -1,11 +1,10 @@
 """A search reaches the different outcomes of a race, also where timers never end."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import math
-from typing import TYPE_CHECKING, Any, Literal
+from collections.abc import Callable
+from typing import Any, Literal
 
 import pytest
 from common import Add
@@ -29,14 +28,9 @@ from effactor import (
     pure,
 )
 from effactor.errors import AskTimeout
-from effactor.interpreters import explore
+from effactor.interpreters import Simulation, explore
 from effactor.topics import Subscription, free_publish, free_subscribe, topic
 from effactor_interpreters.simulation.events.not_tried import SEEN_ON_THE_CLOCK
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor.interpreters import Simulation
 
 
 class Log(Actor[Add]):

@@ -1,37 +1,29 @@
 """An actor owns what it starts: a crash ends that work, and a pause holds it."""
 
-from __future__ import annotations
-
 import asyncio
 import sqlite3
 import threading
 import time
+from collections.abc import AsyncGenerator, Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from contextvars import Context
 from functools import partial
-from typing import TYPE_CHECKING, Any, Never
+from pathlib import Path
+from typing import Any, Never
 
 import aiosqlite
 import anyio
 import pytest
-from simulation.nodes import ORDERS, Node, inside, passes
+from simulation.nodes import ORDERS, Node, Order, inside, passes
 
 from effactor import Actor, ActorRef, VirtualActorRegistry, free_call, free_thread, virtual
 from effactor.actors import Pool
 from effactor.errors import Deadlock
 from effactor.faults import Faults
-from effactor.interpreters import explore, replay, simulate
+from effactor.interpreters import Simulation, explore, replay, simulate
 
-if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator, Callable
-    from pathlib import Path
-
-    from simulation.nodes import Order
-
-    from effactor.interpreters import Simulation
-
-    Tick = Callable[[], None]
+type Tick = Callable[[], None]
 
 
 async def beat(tick: Tick) -> None:

@@ -1,25 +1,20 @@
 """The main strategy lets each wait time out, and lets the timers of actors fire during a pause."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections import Counter
+from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from itertools import product
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from simulation.test_pausing import logs_of, missing_pauses, pausing, tasks_that
 
 from effactor import Actor, ActorRef, AfterIdle, Do, StopPolicy, free_ask, program
 from effactor.errors import AskTimeout, Timeout
+from effactor.interpreters import Simulation
 from effactor_interpreters.simulation.strategies.reachable_timers import ReachableTimers
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
-
-    from effactor.interpreters import Simulation
 
 pytestmark = pytest.mark.search
 

@@ -1,13 +1,12 @@
 """Every workflow pauses once, so that the others run between two of its steps."""
 
-from __future__ import annotations
-
 import asyncio
 import time
+from collections.abc import Awaitable, Callable
 from contextlib import AsyncExitStack
 from itertools import permutations
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from hypothesis import Phase, given, settings
@@ -21,9 +20,6 @@ from effactor_interpreters.simulation.exploration.search_loop import SearchOutco
 from effactor_interpreters.simulation.exploration.trials import Trials
 from effactor_interpreters.simulation.scenario.arguments import as_scenario
 from effactor_interpreters.simulation.strategies.pausing import Pausing
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
 
 pytestmark = pytest.mark.search
 

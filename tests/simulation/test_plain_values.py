@@ -1,7 +1,5 @@
 """Public values hold exact strings, because `yaml.safe_dump` and msgspec refuse subclasses."""
 
-from __future__ import annotations
-
 import asyncio
 from dataclasses import replace
 

@@ -1,13 +1,11 @@
 """The default search fits its mix of strategies to the test, and enumerates a tiny test."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections import Counter
 from contextlib import suppress
 from itertools import count
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from effort import SEED, sample, seeds
@@ -17,16 +15,13 @@ from benchmarks.bugs.heartbeats.small_tests import SMALL_TESTS, two_askers
 from effactor import Actor, ActorRef, free_ask, free_tell
 from effactor.errors import NonDeterminism
 from effactor.faults import Faults
-from effactor.interpreters import explore
+from effactor.interpreters import Simulation, explore
 from effactor.programs import every
 from effactor_interpreters.simulation.choices.script import UniformRandom
 from effactor_interpreters.simulation.exploration.trials import Trials
 from effactor_interpreters.simulation.sandbox.guard import guarded
 from effactor_interpreters.simulation.scenario.arguments import as_scenario
 from effactor_interpreters.simulation.workflows.steering import PlanChooser
-
-if TYPE_CHECKING:
-    from effactor.interpreters import Simulation
 
 pytestmark = pytest.mark.search
 

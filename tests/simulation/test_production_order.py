@@ -1,31 +1,24 @@
 """A run continues in production's order before it counts as a livelock."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import subprocess
 import sys
 import threading
 import time
-from typing import TYPE_CHECKING, Any
+from collections.abc import Callable, Sequence
+from typing import Any
 
 import pytest
 
 from effactor import Actor, ActorRef, Do, free_ask, free_call, free_sleep, program
 from effactor.errors import AskFailed, Livelock, Violation
-from effactor.interpreters import explore, replay, simulate
+from effactor.interpreters import SimulatedRun, Simulation, explore, replay, simulate
 from effactor_interpreters.simulation.choices.conditions import Conditions
-from effactor_interpreters.simulation.choices.script import default
+from effactor_interpreters.simulation.choices.script import Chooser, default
+from effactor_interpreters.simulation.events.events import SimulatedEvent
 from effactor_interpreters.simulation.sandbox.guard import guarded
 from effactor_interpreters.simulation.scenario.run import MAX_STEPS, Setup
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-
-    from effactor.interpreters import SimulatedRun, Simulation
-    from effactor_interpreters.simulation.choices.script import Chooser
-    from effactor_interpreters.simulation.events.events import SimulatedEvent
 
 
 class Flag(Actor[str]):

@@ -1,7 +1,5 @@
 """The benchmark of published bugs counts only a failure that the fix ends."""
 
-from __future__ import annotations
-
 import pytest
 
 from benchmarks.bugs.published_bugs.__main__ import Result, Search

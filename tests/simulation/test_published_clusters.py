@@ -4,8 +4,6 @@ PySyncObj is Raft on TCP, with a thread for each node. kademlia is a hash table 
 Each test asserts only what its library promises. The gate tries a few orders, the campaign more.
 """
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import socket

@@ -1,16 +1,12 @@
 """An application of Pykka runs in the simulator as it is."""
 
-from __future__ import annotations
-
+from collections.abc import Callable
 from importlib import import_module
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
 from effactor.interpreters import explore, replay
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 pytestmark = pytest.mark.process  # for the group `libraries`
 

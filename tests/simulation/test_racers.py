@@ -1,14 +1,14 @@
 """Experiments show which workflows a failure needs, and which of their steps race."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 import sqlite3
 import threading
 import time
+from collections.abc import Callable
 from contextlib import closing
-from typing import TYPE_CHECKING, Any
+from pathlib import Path
+from typing import Any
 
 import pytest
 from hypothesis import Phase, given, settings
@@ -22,10 +22,6 @@ from effactor_interpreters.simulation.exploration.explore import failure_with_ra
 from effactor_interpreters.simulation.shrinking import racers
 from effactor_interpreters.simulation.stepping.simulated_world import current_world
 from effactor_interpreters.simulation.workflows.swaps import deciding_swap
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from pathlib import Path
 
 pytestmark = pytest.mark.search
 

@@ -1,23 +1,17 @@
 """If a fault lets two workflows overlap, the report names their race, and draws what differs."""
 
-from __future__ import annotations
-
 import asyncio
 import re
+from collections.abc import Callable
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
-from effactor import Actor, ActorRef, actormethod, free_ask, free_sleep, program, spaced
+from effactor import Actor, ActorRef, Do, actormethod, free_ask, free_sleep, program, spaced
 from effactor.errors import AskFailed
 from effactor.faults import Faults
 from effactor.interpreters import Simulation, SimulationFailure, explore
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor import Do
 
 pytestmark = pytest.mark.search
 

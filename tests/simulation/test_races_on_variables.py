@@ -1,25 +1,19 @@
 """A failure names the race on a variable, and the lines of its steps."""
 
-from __future__ import annotations
-
 import asyncio
 import linecache
 import re
 import sys
+from collections.abc import Awaitable, Callable
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
 from benchmarks.bugs.actorbugs import atomicity
 from effactor import Actor, Do, actormethod, free_ask, program
-from effactor.interpreters import explore, simulate
+from effactor.interpreters import Simulation, explore, simulate
 from effactor_interpreters.simulation.reports.observer import StepObserver, VariableUse
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
-
-    from effactor.interpreters import Simulation
 
 
 def cause_of(scenario: Callable[[Simulation], Any]) -> list[str]:

@@ -1,7 +1,5 @@
 """The benchmark of a Raft on TCP: the search finds each planted bug, and none in the twin."""
 
-from __future__ import annotations
-
 import pytest
 from effort import SEED, scaled
 

@@ -1,7 +1,5 @@
 """Reports rename the tasks that a sentence mentions, and leave all other text alone."""
 
-from __future__ import annotations
-
 import asyncio
 import pickle
 from copy import deepcopy

@@ -1,7 +1,5 @@
 """What the simulator keeps from step to step is what a walk over all pending events would find."""
 
-from __future__ import annotations
-
 import asyncio
 import cProfile
 from collections import Counter

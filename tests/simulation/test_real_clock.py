@@ -1,7 +1,5 @@
 """A search fails if the test reads the real clock through a saved function, and says where."""
 
-from __future__ import annotations
-
 import asyncio
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """What recent versions of Python have added is simulated or refused, and outlives no simulation."""
 
-from __future__ import annotations
-
 import _thread
 import asyncio
 import os

@@ -1,7 +1,5 @@
 """The page on clusters gives these recipes in words."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import closing
 from functools import partial

@@ -1,11 +1,10 @@
 """One budget of steps, or of time, limits all reruns that analyze a failure."""
 
-from __future__ import annotations
-
 import asyncio
 import random
+from collections.abc import Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any
+from typing import Any
 from unittest.mock import Mock
 from weakref import ref
 
@@ -13,21 +12,15 @@ import pytest
 from racing_scenarios import count
 
 from benchmarks.long_runs import in_every_order, with_a_slow_reply
-from effactor.interpreters import explore, replay
+from effactor.interpreters import Simulation, SimulationFailure, explore, replay
 from effactor_interpreters.simulation.choices import script
-from effactor_interpreters.simulation.events.events import Firing
+from effactor_interpreters.simulation.events.events import Firing, SimulatedEvent
 from effactor_interpreters.simulation.exploration import trials, watching
 from effactor_interpreters.simulation.exploration.explore import failure_with_racers
 from effactor_interpreters.simulation.sandbox.guard import guarded
 from effactor_interpreters.simulation.scenario.arguments import as_test
 from effactor_interpreters.simulation.shrinking import budget
 from effactor_interpreters.simulation.stepping.simulated_world import current_world
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from effactor.interpreters import Simulation, SimulationFailure
-    from effactor_interpreters.simulation.events.events import SimulatedEvent
 
 CUT_SHORT = "the analysis was cut short"
 

@@ -1,10 +1,9 @@
 """The search lets a timeout of any length expire if a `retry` will handle it, and no other."""
 
-from __future__ import annotations
-
 import asyncio
 import time
-from typing import TYPE_CHECKING, Any, Final, override
+from collections.abc import Callable
+from typing import Any, Final, override
 
 import pytest
 
@@ -29,9 +28,6 @@ from effactor import (
 from effactor.errors import Timeout
 from effactor.faults import Faults
 from effactor.interpreters import Simulation, explore, replay
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 pytestmark = pytest.mark.search
 

@@ -1,17 +1,12 @@
 """What `explore`, `simulate` and `replay` take: programs and functions, with `sim` or without."""
 
-from __future__ import annotations
-
 import asyncio
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
-from effactor.interpreters import explore, replay, simulate
-
-if TYPE_CHECKING:
-    from effactor.interpreters import Simulation
+from effactor.interpreters import Simulation, explore, replay, simulate
 
 
 async def lose_an_update(times: int = 2) -> int:

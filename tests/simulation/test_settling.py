@@ -1,11 +1,9 @@
 """What is demanded of the end is judged, though some timers never end."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
@@ -13,11 +11,8 @@ from effactor import Actor, ActorRef, Do, Message, free_ask, free_sleep, free_te
 from effactor.coordination import Deferred
 from effactor.errors import Deadlock, Livelock, Violation
 from effactor.faults import Faults
-from effactor.interpreters import explore, simulate
+from effactor.interpreters import Simulation, explore, simulate
 from effactor.programs import buggify
-
-if TYPE_CHECKING:
-    from effactor.interpreters import Simulation
 
 DELAYS = (math.inf, 0)
 

@@ -1,11 +1,10 @@
 """A report names a cause only if a rerun has shown it, also where a timer or a child task races."""
 
-from __future__ import annotations
-
 import asyncio
 import re
+from collections.abc import Awaitable, Callable
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
@@ -27,9 +26,6 @@ from effactor.streams import stream_of
 from effactor_interpreters.fibers.timer_labels import run_timer_label
 from effactor_interpreters.simulation.events.timers import describe_firing
 from effactor_interpreters.simulation.shrinking import racers
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
 
 pytestmark = pytest.mark.search
 

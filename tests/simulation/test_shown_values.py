@@ -1,24 +1,19 @@
 """A result shows the values of the failing run, no internal names, and only advice that helps."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 import re
 from collections import deque
 from contextlib import suppress
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, override
+from typing import Any, override
 
 import pytest
 
-from effactor import ActorRef, free_call, free_inbox, free_tell, program
+from effactor import ActorRef, Do, free_call, free_inbox, free_tell, program
+from effactor.durable import Durable
 from effactor.interpreters import explore, simulate
 from effactor.testing import crash_sweep
-
-if TYPE_CHECKING:
-    from effactor import Do
-    from effactor.durable import Durable
 
 
 @dataclass

@@ -1,9 +1,8 @@
 """Failures are shrunk to the fewest faults, and then to the fewest deviations."""
 
-from __future__ import annotations
-
 import asyncio
-from typing import TYPE_CHECKING, Any
+from collections.abc import Awaitable, Callable
+from typing import Any
 
 import pytest
 from faults.programs import Account, Add, Teller, moving
@@ -13,10 +12,10 @@ from simulation.rarities import measured, rare
 from simulation.shrunk_failures import share
 
 from benchmarks.bugs.actorbugs.deadlocks import dining_philosophers_5
-from effactor import Do, free_sleep, free_tell, gather, program
+from effactor import ActorRef, Do, free_sleep, free_tell, gather, program
 from effactor.errors import Deadlock, Livelock, Violation
 from effactor.faults import Faults
-from effactor.interpreters import explore, replay
+from effactor.interpreters import Simulation, explore, replay
 from effactor.programs import buggify
 from effactor_interpreters.simulation.choices.script import Script, ScriptChooser
 from effactor_interpreters.simulation.choices.token import decode
@@ -25,12 +24,6 @@ from effactor_interpreters.simulation.sandbox.guard import guarded
 from effactor_interpreters.simulation.scenario.arguments import as_scenario
 from effactor_interpreters.simulation.scenario.run import Setup
 from effactor_interpreters.simulation.shrinking import shrink as shrinking
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
-
-    from effactor import ActorRef
-    from effactor.interpreters import Simulation
 
 
 @pytest.mark.campaign

@@ -1,7 +1,5 @@
 """The diagram of a failure shows a signal or an inbox's message being sent and received."""
 
-from __future__ import annotations
-
 import asyncio
 import html
 import inspect

@@ -1,26 +1,29 @@
 """Mailboxes under the simulator: whatever the order, each message is accounted for once."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections import Counter
+from collections.abc import Callable
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, get_args
+from typing import Any, get_args
 
 import pytest
 from effort import SEED, scaled
 
-from effactor import Actor, MemoryMailbox, Message, SendOptions, free_ask, free_tell, handler
+from effactor import (
+    Actor,
+    ActorRef,
+    MemoryMailbox,
+    Message,
+    SendOptions,
+    free_ask,
+    free_tell,
+    handler,
+)
 from effactor.actors import CancellationToken, Order, Overflow
+from effactor.actors._ref import HowToStop
 from effactor.errors import ActorStopped, AskFailed, AskTimeout, MailboxFull, MessageDropped
 from effactor.interpreters import Simulation, explore
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor import ActorRef
-    from effactor.actors._ref import HowToStop
 
 pytestmark = pytest.mark.search
 

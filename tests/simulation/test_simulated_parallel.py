@@ -1,7 +1,5 @@
 """Programs at once and time limits in the simulator: every order, replays, reports."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 from dataclasses import dataclass

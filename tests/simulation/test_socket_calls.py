@@ -1,7 +1,5 @@
 """The rarer socket calls of servers with threads give the same results live and simulated."""
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import os
@@ -11,30 +9,24 @@ import socket
 import sys
 import threading
 import time
-from concurrent.futures import ThreadPoolExecutor
+from collections.abc import Callable
+from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import suppress
 from functools import partial
 from importlib import import_module
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Never, TypeVar
+from typing import Any, Never
 
 import pytest
 from simulation.nodes import passes
 
 from effactor import Actor
 from effactor.errors import Deadlock, EscapedEffect
-from effactor.interpreters import simulate
+from effactor.interpreters import Simulation, simulate
 from effactor_interpreters.simulation.internals.current import is_simulated
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from concurrent.futures import Future
-
-    from effactor.interpreters import Simulation
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="the simulator follows Linux")
 
-T = TypeVar("T")
 
 ANY_PORT = ("127.0.0.1", 0)
 
@@ -131,7 +123,7 @@ def waiting_for_no_socket() -> None:
     assert time.monotonic() - began > 0.003
 
 
-def blocked_in(pool: ThreadPoolExecutor, call: Callable[[], T]) -> Future[T]:
+def blocked_in[T](pool: ThreadPoolExecutor, call: Callable[[], T]) -> Future[T]:
     """Submit *call* to a pool of one thread, and return when that thread waits in the kernel."""
     thread = pool.submit(threading.get_native_id).result()
     future = pool.submit(call)

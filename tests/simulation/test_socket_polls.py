@@ -1,23 +1,18 @@
 """Code that polls a socket in a loop, instead of waiting for it."""
 
-from __future__ import annotations
-
 import asyncio
 import select
 import selectors
 import socket
 import threading
 import time
+from collections.abc import Callable
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 import pytest
 
 from effactor.errors import EscapedEffect, Livelock
 from effactor.interpreters import explore, simulate
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 ADDRESS = ("127.0.0.1", 80)
 

@@ -1,32 +1,24 @@
 """Crashes, pauses and partitions reach the TCP and UDP sockets of actors."""
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import socket
 import socketserver
 import ssl
 import threading
+from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
-from simulation.nodes import ORDERS, Node, inside, passes
+from simulation.nodes import ORDERS, Node, Order, inside, passes
 
 from effactor import Actor, ActorRef
 from effactor.errors import EscapedEffect
 from effactor.faults import Faults
-from effactor.interpreters import explore, replay, simulate
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
-
-    from simulation.nodes import Order
-
-    from effactor.interpreters import Simulation
+from effactor.interpreters import Simulation, explore, replay, simulate
 
 # The tests leave connections open, as nodes do that run until they crash.
 pytestmark = pytest.mark.filterwarnings("ignore::ResourceWarning")

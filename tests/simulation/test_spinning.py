@@ -2,11 +2,10 @@
 
 # ruff: noqa: ASYNC110 - what is advised against is what is tested
 
-from __future__ import annotations
-
 import asyncio
 import itertools
-from typing import TYPE_CHECKING, Any
+from collections.abc import Awaitable, Callable
+from typing import Any
 
 import pytest
 from racing_scenarios import Counter, Get, Set
@@ -16,9 +15,6 @@ from effactor.coordination import Semaphore
 from effactor.errors import Deadlock, Livelock
 from effactor.interpreters import Simulation, explore, simulate
 from effactor_interpreters.runtime.system.actor_system import system_of
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
 
 
 class Cell(Actor[Get | Set]):

@@ -1,28 +1,23 @@
 """One sender is slow at one moment, however many ticks have come before."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections import Counter
+from collections.abc import Callable
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
 from effactor import Actor, ActorRef, Do, free_ask, free_sleep, free_tell, gather, program
 from effactor.errors import AskTimeout
+from effactor.interpreters import Simulation
 from effactor_interpreters.simulation.exploration.search_loop import SearchOutcome, search
 from effactor_interpreters.simulation.exploration.trials import Trials
 from effactor_interpreters.simulation.sandbox.guard import guarded
 from effactor_interpreters.simulation.scenario.arguments import as_scenario
 from effactor_interpreters.simulation.strategies.stalling import Stalling
 from effactor_interpreters.simulation.strategies.timeline import RecordingDefault
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor.interpreters import Simulation
 
 pytestmark = pytest.mark.search
 

@@ -1,15 +1,14 @@
 """`threading.Thread` is a thread of the simulation, and so is a plain `def` test."""
 
-from __future__ import annotations
-
 import asyncio
 import sqlite3
 import threading
 import time
+from collections.abc import Callable
 from contextlib import closing
 from contextvars import ContextVar
 from functools import partial
-from typing import TYPE_CHECKING, Never
+from typing import Never
 
 import pytest
 
@@ -17,9 +16,6 @@ from effactor import Actor
 from effactor.errors import Deadlock, EscapedEffect
 from effactor.interpreters import Simulation, explore, replay, simulate
 from effactor_interpreters.simulation.sandbox.threads import handover
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 
 def started(*functions: Callable[[], object]) -> list[threading.Thread]:

@@ -1,27 +1,21 @@
 """A condition, a result or an answer that a test states is used, or the test says so."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import AsyncIterator, Callable
 from contextvars import Context
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from provoked import warns_in_summary
 
 from effactor import Do, fail, free_call, free_sleep, free_thread, program, pure, race
 from effactor.errors import Violation
-from effactor.interpreters import dry_run, explore, replay, simulate
+from effactor.interpreters import Simulation, dry_run, explore, replay, simulate
 from effactor.programs import Died, FailedWith, Interrupted, Succeeded, free_wait_for_signal
 from effactor.testing import crash_sweep, explore_races
 from effactor.traces import Trace
 from effactor_interpreters.current_test import collect_remarks
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Callable
-
-    from effactor.interpreters import Simulation
 
 HERE = "test_stated_conditions.py:"
 

@@ -1,9 +1,7 @@
 """Which schedules each strategy tries, and what its verdict may claim."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from common import Get
@@ -21,11 +19,8 @@ from effactor import (
     program,
     race,
 )
-from effactor.interpreters import explore, replay
+from effactor.interpreters import Simulation, explore, replay
 from effactor.programs import every
-
-if TYPE_CHECKING:
-    from effactor.interpreters import Simulation
 
 SAMPLING = ("random", "pos", "portfolio")
 ALL = (*SAMPLING, "deviations", "deviations(3)", "exhaustive")

@@ -1,7 +1,5 @@
 """`sim.system = ActorSystem(...)` gives a simulation the options of production."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from contextvars import ContextVar

@@ -1,17 +1,13 @@
 """The simulator tries the orders in which a blocking actor passes a thread's callback."""
 
-from __future__ import annotations
-
 import asyncio
-from typing import TYPE_CHECKING, Any
+from collections.abc import Awaitable, Callable
+from typing import Any
 
 import pytest
 
 from effactor import Actor, SendOptions, handler
 from effactor.interpreters import Simulation, explore
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
 
 pytestmark = pytest.mark.search
 

@@ -1,21 +1,14 @@
 """Reports call a thread by its name, and nothing else depends on that name."""
 
-from __future__ import annotations
-
 import itertools
 import re
 import threading
 import time
-from typing import TYPE_CHECKING
+from collections.abc import Callable
 
 import pytest
 
-from effactor.interpreters import explore, replay, simulate
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor.interpreters import SimulationFailure
+from effactor.interpreters import SimulationFailure, explore, replay, simulate
 
 
 def race_of(next_name: Callable[[], str | None]) -> Callable[[], None]:

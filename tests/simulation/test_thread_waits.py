@@ -1,7 +1,5 @@
 """A function in a thread lets others run when it sleeps, or waits for a lock or a socket."""
 
-from __future__ import annotations
-
 import _thread
 import asyncio
 import http.client
@@ -14,10 +12,12 @@ import socket
 import sqlite3
 import threading
 import time
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import AbstractContextManager, closing, nullcontext, suppress
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from pathlib import Path
+from typing import Any
 
 import anyio.from_thread
 import anyio.to_thread
@@ -30,10 +30,6 @@ from effactor_interpreters.simulation.choices.conditions import Conditions
 from effactor_interpreters.simulation.internals import patches
 from effactor_interpreters.simulation.sandbox.guard import guarded
 from effactor_interpreters.simulation.scenario.run import Setup
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from pathlib import Path
 
 HERE = r"test_thread_waits\.py:\d+"
 

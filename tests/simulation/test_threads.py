@@ -1,16 +1,15 @@
 """Calls in thread pools: what a function sees, when it begins and ends, and what is refused."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os
 import threading
 import time
+from collections.abc import Awaitable, Callable
 from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
 from contextlib import suppress
 from contextvars import ContextVar
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import anyio
 import anyio.to_thread
@@ -21,10 +20,7 @@ from effactor.errors import Deadlock, EscapedEffect
 from effactor.interpreters import Simulation, explore, replay, simulate
 from effactor_interpreters.simulation.sandbox.threads import handover
 
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
-
-    InThread = Callable[[Callable[[], Any]], Awaitable[Any]]
+type InThread = Callable[[Callable[[], Any]], Awaitable[Any]]
 
 USER: ContextVar[str] = ContextVar("user", default="nobody")
 

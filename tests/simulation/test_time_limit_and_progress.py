@@ -1,7 +1,5 @@
 """A search ends when its time is spent, and tells how far it has come."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """A simulated test sees the date of freezegun or time-machine, or fails and names the library."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from datetime import UTC, datetime, timedelta
 from time import sleep, time

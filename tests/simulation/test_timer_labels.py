@@ -1,7 +1,5 @@
 """The simulator knows the kind of a timer from the class of its label, not from its words."""
 
-from __future__ import annotations
-
 import asyncio
 import pickle
 from dataclasses import dataclass, replace

@@ -1,15 +1,14 @@
 """A token holds what deviates, replays strictly or guided, and says when it no longer fits."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import math
 import re
 import sys
 import zlib
+from collections.abc import Callable
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, cast, get_args
+from typing import Any, cast, get_args
 
 import pytest
 from faults.programs import Account, Add, Get, Set, moving
@@ -20,7 +19,7 @@ from effactor import Actor, ActorRef, Do, free_ask, free_tell, program
 from effactor.errors import BadToken, EffactorError, NonDeterminism, Violation
 from effactor.faults import Faults, crash
 from effactor.faults._fault import RECORDED_KINDS
-from effactor.interpreters import explore, replay, simulate
+from effactor.interpreters import Simulation, explore, replay, simulate
 from effactor_interpreters.simulation.choices.conditions import DEFAULT_CONDITIONS, Conditions
 from effactor_interpreters.simulation.choices.script import (
     Deviation,
@@ -30,11 +29,6 @@ from effactor_interpreters.simulation.choices.script import (
 )
 from effactor_interpreters.simulation.choices.token import PREFIX, Recording, decode
 from effactor_interpreters.simulation.faults import injection
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor.interpreters import Simulation
 
 
 @program

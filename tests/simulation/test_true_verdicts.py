@@ -1,7 +1,5 @@
 """A test fails for what the simulator has seen: impossible faults, and errors of a group."""
 
-from __future__ import annotations
-
 import asyncio
 from dataclasses import dataclass
 from typing import Any

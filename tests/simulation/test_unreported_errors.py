@@ -1,11 +1,10 @@
 """A run fails if an error reached nobody, unless something allows it."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from functools import cached_property, partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
@@ -23,12 +22,7 @@ from effactor import (
 from effactor.actors import SupervisorStrategy
 from effactor.errors import MessageChanged, Unhandled
 from effactor.faults import Faults
-from effactor.interpreters import explore, simulate
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor.interpreters import Simulation
+from effactor.interpreters import Simulation, explore, simulate
 
 
 class NoMoney(Exception):

@@ -1,12 +1,11 @@
 """A verdict claims all schedules only if no delay of another length could change a run."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import time
+from collections.abc import Callable
 from datetime import UTC, datetime
-from typing import TYPE_CHECKING, Any, Final, override
+from typing import Any, Final, override
 
 import pytest
 
@@ -26,14 +25,9 @@ from effactor import (
 )
 from effactor.actors import AfterIdle
 from effactor.coordination import Limit
-from effactor.interpreters import Simulation, explore
+from effactor.interpreters import Simulation, Verdict, explore
 from effactor_interpreters.simulation.events.not_tried import BETWEEN_TIMERS, SEEN_ON_THE_CLOCK
 from effactor_interpreters.simulation.sandbox.loop import SimulatedLoop
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor.interpreters import Verdict
 
 pytestmark = pytest.mark.search
 

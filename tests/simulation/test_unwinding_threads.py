@@ -1,7 +1,5 @@
 """A run may end while its threads wait. They then unwind without an error or a warning."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import inspect

@@ -1,13 +1,12 @@
 """Virtual actors under random workloads: what must hold at every moment, in every schedule."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections import Counter
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from functools import partial
-from typing import TYPE_CHECKING, Any, ClassVar
+from typing import Any, ClassVar
 
 import pytest
 from effort import SEED, scaled
@@ -27,9 +26,6 @@ from effactor.actors import MemoryRegistryStore, VirtualId
 from effactor.errors import ActorStopped
 from effactor.interpreters import Simulation, explore, simulate
 from effactor_interpreters.runtime.system.actor_system import system_of
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 IDS = ("a", "b")
 

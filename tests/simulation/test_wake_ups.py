@@ -1,22 +1,18 @@
 """A task or handler that is ready resumes in a step of its own, and which one does is a choice."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 import re
+from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
 from effactor import Actor, free_call, handler, pure
 from effactor.errors import Deadlock
 from effactor.interpreters import Simulation, explore, replay, simulate
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Awaitable, Callable
 
 
 def outcomes(

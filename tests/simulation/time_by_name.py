@@ -1,7 +1,5 @@
 """A module of a user's that has its own names for what the simulator makes virtual."""
 
-from __future__ import annotations
-
 import datetime as dt
 from datetime import datetime
 from os import urandom

@@ -2,31 +2,25 @@
 
 # ruff: noqa: T201 - the tests read what it prints
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import os
 import subprocess
 import sys
+from collections.abc import Callable, Coroutine
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from lease_rows import take
 from run_module import command_for
 
 from effactor.errors import StoreFailed
+from effactor_interpreters.storage.database import Database
 from effactor_interpreters.storage.postgres.database import PostgresDatabase
 from effactor_interpreters.storage.shareable import Kind, Shareable
 from effactor_interpreters.storage.sqlite.database import SqliteDatabase
 from effactor_interpreters.storage.store import ActorCommit, Store, StoredName, StoredReply
-from effactor_interpreters.storage.transactions import execute
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Coroutine
-
-    from effactor_interpreters.storage.database import Database
-    from effactor_interpreters.storage.transactions import Transaction
+from effactor_interpreters.storage.transactions import Transaction, execute
 
 
 async def deposit(database: Database) -> None:

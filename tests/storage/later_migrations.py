@@ -1,16 +1,11 @@
 """Pretend to be a later release, which has more migrations."""
 
-from __future__ import annotations
-
+from collections.abc import Generator
 from contextlib import contextmanager
-from typing import TYPE_CHECKING
 from unittest.mock import patch
 
 from effactor_interpreters.storage import schema
 from effactor_interpreters.storage.postgres import schema as postgres_schema
-
-if TYPE_CHECKING:
-    from collections.abc import Generator
 
 
 def forget_migrations() -> None:

@@ -7,10 +7,10 @@ Times that come from the server's clock differ between two runs of a transaction
 here is a multiple of `LONG`, and test_serial_order.py rounds to that.
 """
 
-from __future__ import annotations
-
+from collections.abc import Callable, Coroutine
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, TypeAlias, cast
+from random import Random
+from typing import Any, Final, cast
 
 from effactor_interpreters.durable.machine.state_machine import Ending
 from effactor_interpreters.durable.records.events import JournalEvent
@@ -28,7 +28,7 @@ from effactor_interpreters.durable.sql.marks import Mark
 from effactor_interpreters.durable.sql.run_ownership import Ownership
 from effactor_interpreters.storage import actor_leases
 from effactor_interpreters.storage.actor_leases import LeaseTerms
-from effactor_interpreters.storage.database import Hints
+from effactor_interpreters.storage.database import Database, Hints
 from effactor_interpreters.storage.outbox import entries as outbox
 from effactor_interpreters.storage.outbox import timers
 from effactor_interpreters.storage.shareable import Kind, Shareable
@@ -40,17 +40,10 @@ from effactor_interpreters.storage.store import (
     StoredName,
     StoredReply,
 )
-from effactor_interpreters.storage.transactions import execute
+from effactor_interpreters.storage.transactions import Transaction, execute
 
-if TYPE_CHECKING:
-    from collections.abc import Callable, Coroutine
-    from random import Random
-
-    from effactor_interpreters.storage.database import Database
-    from effactor_interpreters.storage.transactions import Transaction
-
-Members: TypeAlias = "list[Shareable[Any]]"
-Drawing: TypeAlias = "Callable[[Random, int], Transaction[Members]]"
+type Members = list[Shareable[Any]]
+type Drawing = Callable[[Random, int], Transaction[Members]]
 
 NOW: Final = 1e9
 LONG: Final = 10_000.0

@@ -1,7 +1,5 @@
 """`renames=` for fields: the same rules hold in a store and in the plain JSON of a codec."""
 
-from __future__ import annotations
-
 import pickle
 from textwrap import dedent
 from typing import Any

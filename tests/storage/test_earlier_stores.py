@@ -1,17 +1,17 @@
 """The second migration completes the earliest stores, and still older ones are left alone."""
 
-from __future__ import annotations
-
 import asyncio
 import sqlite3
 import subprocess
 import sys
 from contextlib import closing
-from typing import TYPE_CHECKING, Final
+from pathlib import Path
+from typing import Final
 
 import pytest
 from click.testing import CliRunner
 from lives import outsider, process
+from postgres_node import PostgresNode
 from releases.layouts import postgres_layout
 from releases.released_runs import JOURNALS, load
 from releases.versions import OLDEST
@@ -20,11 +20,6 @@ from effactor import ActorSystem, Do, free_sleep, program
 from effactor.cli._migrations import migrations
 from effactor.durable import DurableClient
 from effactor.errors import StoreFailed
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from postgres_node import PostgresNode
 
 REFUSAL: Final = "an early form of format 6, from before the first release"
 # Commit d7365f3b3 had the same number of statements as d51329ad0, but not these columns.

@@ -1,7 +1,5 @@
 """What people write as the name of a SQLite store, and the oldest SQLite that we accept."""
 
-from __future__ import annotations
-
 import sqlite3
 from pathlib import Path
 from typing import Any

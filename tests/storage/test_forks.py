@@ -1,18 +1,13 @@
 """A store that was opened before a fork works in the child, or refuses."""
 
-from __future__ import annotations
-
 import sqlite3
 import subprocess
 from contextlib import closing
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 from run_module import command_for
 from storage import forking_service
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 pytestmark = pytest.mark.process
 

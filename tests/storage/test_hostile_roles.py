@@ -1,25 +1,20 @@
 """A migration runs no code of another role, whatever that role has put into the database."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Any
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
 
 import psycopg
 import pytest
 from click.testing import CliRunner
 from pgbouncer_node import behind_pgbouncer
+from postgres_node import PostgresNode
 from storage.later_migrations import later_release
 
 from effactor.cli._migrations import migrations
 from effactor_interpreters.durable.transactions.records import COLUMNS, TABLE
 from effactor_interpreters.storage.postgres.database import PostgresDatabase
 from effactor_interpreters.storage.postgres.schema import create_table_sql
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from pathlib import Path
-
-    from postgres_node import PostgresNode
 
 pytestmark = pytest.mark.process  # it needs the group `libraries`
 

@@ -3,14 +3,14 @@
 Python 3.14 has no such statement. There the modules import plainly, with the same results.
 """
 
-from __future__ import annotations
-
 import asyncio
 import sys
+from collections.abc import Iterator
 from dataclasses import dataclass
 from importlib import import_module, invalidate_caches
+from pathlib import Path
 from textwrap import dedent
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from lives import process, simulated, waits
@@ -27,10 +27,6 @@ from effactor_interpreters.storage import lazy_user_imports
 from effactor_interpreters.storage.values import Values
 from effactor_interpreters.storage.values.checked_renames import checked_renames
 from effactor_interpreters.storage.values.layouts import constant_defaults
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from pathlib import Path
 
 MODELS = """
     from dataclasses import dataclass

@@ -1,29 +1,23 @@
 """Time limits that count ticks of the event loop. The clock is fake, and a block moves it."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import weakref
+from collections.abc import Callable, Coroutine
 from contextlib import suppress
 from functools import wraps
-from typing import TYPE_CHECKING, Any, ParamSpec
+from typing import Any
 
 import pytest
 from worlds import FakeClockLoop
 
 from effactor_interpreters.storage.loop_time import Countdown, LoopTimeout
 
-if TYPE_CHECKING:
-    from collections.abc import Callable, Coroutine
-
-P = ParamSpec("P")
-
 LIMIT = 10
 TICK = LIMIT / 100
 
 
-def on_fake_clock(test: Callable[P, Coroutine[Any, Any, None]]) -> Callable[P, None]:
+def on_fake_clock[**P](test: Callable[P, Coroutine[Any, Any, None]]) -> Callable[P, None]:
     @wraps(test)
     def run(*args: P.args, **kwargs: P.kwargs) -> None:
         with asyncio.Runner(loop_factory=FakeClockLoop) as runner:

@@ -1,7 +1,5 @@
 """The ids that follow from the secret of a message, and those of a periodic timer's ticks."""
 
-from __future__ import annotations
-
 from effactor_interpreters.storage.outbox.message_secrets import (
     DerivedIds,
     new_secret,

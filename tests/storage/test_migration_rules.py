@@ -3,8 +3,6 @@
 One text serves SQLite and Postgres, so we allow only what means the same in both.
 """
 
-from __future__ import annotations
-
 import re
 import sqlite3
 from contextlib import closing

@@ -1,17 +1,16 @@
 """A later release migrates the tables, while this one keeps working on them."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 import signal
 import sqlite3
 import subprocess
 import sys
+from collections.abc import AsyncGenerator
 from contextlib import asynccontextmanager, closing
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from click.testing import CliRunner
@@ -27,20 +26,16 @@ from effactor import ActorSystem, Do, free_call, free_wait_for_signal, program, 
 from effactor._internal.arguments import import_optional
 from effactor.cli._migrations import migrations
 from effactor.coordination import Limit
+from effactor.durable import Durable
 from effactor.errors import StoreFailed
 from effactor.programs import checkpoint, free_progress
 from effactor_interpreters.storage import schema
+from effactor_interpreters.storage.database import Database
 from effactor_interpreters.storage.postgres import migrations as postgres_migrations
 from effactor_interpreters.storage.postgres.database import PostgresDatabase
 from effactor_interpreters.storage.sqlite.database import SqliteDatabase
 from effactor_interpreters.storage.sqlite.files import FileConnection
 from effactor_interpreters.storage.transactions import execute, for_sqlite
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator
-
-    from effactor.durable import Durable
-    from effactor_interpreters.storage.database import Database
 
 asyncpg = import_optional("these tests", "asyncpg", "asyncpg", "postgres")
 

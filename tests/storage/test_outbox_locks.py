@@ -1,12 +1,11 @@
 """The transactions of persistent actors and of their outbox on real Postgres, when they meet."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from collections.abc import AsyncIterator
 
 import pytest
 from lease_rows import take
 from overlaps import Tables, new_tables
+from postgres_node import PostgresNode
 
 from effactor.errors import StoreFailed
 from effactor_interpreters.storage import store as store_module
@@ -25,14 +24,7 @@ from effactor_interpreters.storage.store import (
     StoredName,
     StoredReply,
 )
-from effactor_interpreters.storage.transactions import execute
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator
-
-    from postgres_node import PostgresNode
-
-    from effactor_interpreters.storage.transactions import Transaction
+from effactor_interpreters.storage.transactions import Transaction, execute
 
 NOW = 100.0
 NEEDS = "card"

@@ -4,19 +4,18 @@ With a pool of one connection, the first of some concurrent callers runs alone, 
 a batch. A member's transaction runs in the batch's task, so a test can act at its very statements.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
+from collections.abc import AsyncGenerator, AsyncIterator, Callable, Coroutine
 from contextlib import asynccontextmanager
 from contextvars import ContextVar
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 import pytest
 from faulty_network import FaultyNetwork
 from overlaps import asyncpg
-from postgres_node import new_postgres, with_search_path
+from postgres_node import PostgresNode, new_postgres, with_search_path
 from replicas.crashing_postgres import new_crashing_postgres
 from waiting import eventually, until
 
@@ -27,14 +26,7 @@ from effactor_interpreters.storage.postgres import driver
 from effactor_interpreters.storage.postgres.batches import MAX_MEMBERS
 from effactor_interpreters.storage.postgres.database import PostgresDatabase
 from effactor_interpreters.storage.shareable import Kind, Shareable
-from effactor_interpreters.storage.transactions import execute
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator, AsyncIterator, Callable, Coroutine
-
-    from postgres_node import PostgresNode
-
-    from effactor_interpreters.storage.transactions import Transaction
+from effactor_interpreters.storage.transactions import Transaction, execute
 
 pytestmark = pytest.mark.process
 

@@ -1,31 +1,24 @@
 """Connections to Postgres: lost answers, closes while idle, a silent server, sessions and hints."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import AsyncIterator, Awaitable, Callable
 from functools import partial
-from typing import TYPE_CHECKING, cast
+from typing import cast
 
 import pytest
 from faulty_network import FaultyNetwork
 from lives import simulated
 from overlaps import Tables, new_tables
+from postgres_node import PostgresNode
 from waiting import block_until, until
 
 from effactor.errors import StoreFailed
-from effactor_interpreters.storage.database import CommitUnknown
+from effactor_interpreters.storage.database import CommitUnknown, Database
 from effactor_interpreters.storage.postgres import database as postgres
 from effactor_interpreters.storage.postgres import driver
 from effactor_interpreters.storage.postgres.hints import NotifyHints
+from effactor_interpreters.storage.postgres.pool import ConnectionPool
 from effactor_interpreters.storage.transactions import execute, lock
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Awaitable, Callable
-
-    from postgres_node import PostgresNode
-
-    from effactor_interpreters.storage.database import Database
-    from effactor_interpreters.storage.postgres.pool import ConnectionPool
 
 SESSION = "SELECT pg_backend_pid()"
 

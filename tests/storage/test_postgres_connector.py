@@ -1,20 +1,19 @@
 """The hosts of a URL: their time limits and their order; our sessions' name."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import socket
+from collections.abc import Iterator
 from contextlib import suppress
 from functools import partial
 from tempfile import TemporaryDirectory
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 import pytest
 from lives import simulated
 from overlaps import new_tables
 from persistent_counter import Counter
-from postgres_node import PASSWORD, USER, new_postgres
+from postgres_node import PASSWORD, USER, PostgresNode, new_postgres
 from waiting import until
 
 from effactor import ActorSystem, virtual
@@ -27,11 +26,6 @@ from effactor_interpreters.storage.postgres.connector import Connector
 from effactor_interpreters.storage.postgres.destination import Destination, destination_of
 from effactor_interpreters.storage.postgres.url import PostgresUrl
 from effactor_interpreters.storage.transactions import execute
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from postgres_node import PostgresNode
 
 THREE_HOSTS: Final = "postgresql://a,b,c/shop"
 LIMIT: Final = 9.0

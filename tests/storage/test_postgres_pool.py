@@ -1,24 +1,22 @@
 """The pool of connections to Postgres, with virtual time and a fake server."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import warnings
 import weakref
+from collections.abc import Awaitable, Callable
 from contextvars import ContextVar
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from lives import simulated
 
 from effactor.interpreters import simulate
-from effactor_interpreters.storage.postgres.pool import TOO_MANY_CONNECTIONS, ConnectionPool
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
-
-    from effactor_interpreters.storage.postgres.pool import AsyncpgConnection
+from effactor_interpreters.storage.postgres.pool import (
+    TOO_MANY_CONNECTIONS,
+    AsyncpgConnection,
+    ConnectionPool,
+)
 
 TIMEOUT = 10
 

@@ -1,18 +1,17 @@
 """A lock never makes us use more sessions than we have connections, as the server counts them."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import AsyncGenerator, Awaitable, Callable, Sequence
 from contextlib import asynccontextmanager, suppress
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 from uuid import uuid4
 
 import pytest
 from lease_rows import store_of
 from overlaps import Tables, asyncpg, new_tables
 from persistent_counter import Counter
-from postgres_node import new_postgres, with_search_path
+from postgres_node import PostgresNode, new_postgres, with_search_path
 from waiting import eventually, until
 
 from effactor import ActorSystem, virtual
@@ -20,14 +19,8 @@ from effactor.errors import StoreFailed
 from effactor_interpreters.storage.postgres import database as postgres
 from effactor_interpreters.storage.postgres import driver
 from effactor_interpreters.storage.postgres import hints as postgres_hints
+from effactor_interpreters.storage.postgres.database import PostgresDatabase
 from effactor_interpreters.storage.transactions import execute
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator, Awaitable, Callable, Sequence
-
-    from postgres_node import PostgresNode
-
-    from effactor_interpreters.storage.postgres.database import PostgresDatabase
 
 POOL_SIZE: Final = 2
 ADD_ROW: Final = partial(execute, "INSERT INTO effactor_rests (limit_name) VALUES ('door')")

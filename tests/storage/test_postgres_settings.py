@@ -1,16 +1,14 @@
 """A server whose settings are not the defaults: its encoding, and `synchronous_commit`."""
 
-from __future__ import annotations
-
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from kafka_servers import new_name
 from lives import as_main, process
 from overlaps import new_tables
 from persistent_counter import Counter
-from postgres_node import new_postgres
+from postgres_node import PostgresNode, new_postgres
 from waiting import until
 
 from effactor import ActorSystem, free_call, virtual
@@ -18,9 +16,6 @@ from effactor.errors import RunStuck, StoreFailed
 from effactor.programs import checkpoint
 from effactor_interpreters.storage.postgres.migrations import script_to_create
 from effactor_interpreters.storage.transactions import execute
-
-if TYPE_CHECKING:
-    from postgres_node import PostgresNode
 
 calls: list[None] = []
 

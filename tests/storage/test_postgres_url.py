@@ -1,17 +1,16 @@
 """A URL leads where it leads for libpq, and each option of libpq works or is refused by name."""
 
-from __future__ import annotations
-
 import os
 import subprocess
+from collections.abc import Iterator
 from importlib import import_module
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 import pytest
 from overlaps import new_tables
-from postgres_node import PASSWORD, USER, new_postgres
+from postgres_node import PASSWORD, USER, PostgresNode, new_postgres
 
 from effactor import ActorSystem
 from effactor.errors import StoreFailed
@@ -22,11 +21,6 @@ from effactor_interpreters.storage.postgres.destination import Destination, dest
 from effactor_interpreters.storage.postgres.earlier_address import earlier_destination
 from effactor_interpreters.storage.postgres.options import OPTIONS
 from effactor_interpreters.storage.postgres.url import PostgresUrl
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from postgres_node import PostgresNode
 
 SERVICES: Final = (
     "[other]\ndbname=no\n[shop]\n# ours\nhost=s\n  port=9\r\ndbname=of-service\nport=8\n"

@@ -1,7 +1,5 @@
 """What docs/storage/upgrades.md promises for messages, changelogs, tokens and pruning."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from copy import deepcopy

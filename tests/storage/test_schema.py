@@ -1,15 +1,10 @@
 """The tables are a file format: code that works on a new file must work on one of a release."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 from releases.layouts import migrate, sqlite_layout
 from releases.released_runs import JOURNALS, load
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 
 @pytest.mark.parametrize("journal", sorted(JOURNALS.glob("*.sql")), ids=lambda path: path.stem)

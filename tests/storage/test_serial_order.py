@@ -4,19 +4,19 @@ Locks do not keep the members of one batch apart, so each kind of `Shareable` mu
 random_members.py draws the cases. They run on Postgres, in a transaction that is rolled back.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import time
 from collections import Counter
+from collections.abc import AsyncIterator
 from functools import partial
 from pathlib import Path
 from random import Random
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 import pytest
 from effort import seeds
+from postgres_node import PostgresNode
 from storage.random_members import DRAWINGS, LONG, NOW, Members
 
 import effactor_interpreters
@@ -29,14 +29,7 @@ from effactor_interpreters.storage.postgres.lockstep import in_lockstep
 from effactor_interpreters.storage.schema import table_names
 from effactor_interpreters.storage.shareable import Kind
 from effactor_interpreters.storage.store import LeaseLost
-from effactor_interpreters.storage.transactions import execute
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator
-
-    from postgres_node import PostgresNode
-
-    from effactor_interpreters.storage.transactions import Transaction
+from effactor_interpreters.storage.transactions import Transaction, execute
 
 SIZES: Final = (2, 3, 3, 4, 4, 5, 6, 8, 12, MAX_MEMBERS)
 USES: Final = [

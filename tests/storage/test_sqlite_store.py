@@ -1,7 +1,5 @@
 """The invariants of the store in SQLite, and of the files under it."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import os
@@ -10,9 +8,10 @@ import sqlite3
 import stat
 import threading
 import time
+from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import closing
 from functools import partial
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 from lease_rows import take
@@ -28,10 +27,6 @@ from effactor_interpreters.storage.store import (
     StoredReply,
 )
 from effactor_interpreters.storage.transactions import execute
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Callable, Iterator
-    from pathlib import Path
 
 REPLY = StoredReply("first", 100.0, "Deposit 00", "5")
 ADA = StoredName("card", "ada", "card/ada")

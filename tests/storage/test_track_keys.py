@@ -1,15 +1,14 @@
 """Long keys fit into the indexes of the outbox on Postgres, and stored keys keep their spelling."""
 
-from __future__ import annotations
-
 from base64 import urlsafe_b64encode
+from collections.abc import Callable
 from functools import partial
 from itertools import product
 from random import Random
-from typing import TYPE_CHECKING
 
 import pytest
-from overlaps import new_tables
+from overlaps import Tables, new_tables
+from postgres_node import PostgresNode
 from waiting import until
 
 from effactor import Actor, ActorSystem, actormethod, virtual
@@ -19,12 +18,6 @@ from effactor_interpreters.storage.outbox import timers
 from effactor_interpreters.storage.outbox.needs import Need
 from effactor_interpreters.storage.outbox.track_keys import backlog_name
 from effactor_interpreters.storage.transactions import as_key, execute
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from overlaps import Tables
-    from postgres_node import PostgresNode
 
 LEASE = outbox.TrackLease("holder", 0.0)
 NEED = Need("virtual", "wallet", "shop.wallets:Wallet")

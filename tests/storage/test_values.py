@@ -1,6 +1,6 @@
 """What a store holds: the encoding of values, and their digests."""
 
-from __future__ import annotations
+from __future__ import annotations  # noqa: TID251 - these tests cover users who write it
 
 import dataclasses
 import enum

@@ -1,7 +1,5 @@
 """A stored exception keeps its class, and a part that was not stored cannot be used by mistake."""
 
-from __future__ import annotations
-
 import copy
 import json
 import operator

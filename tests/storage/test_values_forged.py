@@ -1,7 +1,5 @@
 """Whoever can write to a store cannot make its reader run code, or use a shared object."""
 
-from __future__ import annotations
-
 import enum
 import importlib.util
 import json

@@ -1,7 +1,5 @@
 """Structs, models, subclasses of builtin types and registered types; and rollbacks of each."""
 
-from __future__ import annotations
-
 import collections
 import dataclasses
 import enum

@@ -1,7 +1,5 @@
 """No text has a hidden field, or more of a shared object than its name."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 import threading

@@ -1,15 +1,11 @@
 """A subclass of a builtin type is stored by the methods of that type, not by its overrides."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, override
+from collections.abc import Iterator
+from typing import override
 
 import pytest
 
 from effactor_interpreters.storage.values import Values
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
 
 
 class Masked(str):

@@ -1,7 +1,5 @@
 """An exception whose module is not loaded is read as a substitute, which acts as its original."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

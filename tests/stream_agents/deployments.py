@@ -1,11 +1,10 @@
 """`Deployment`: the workers of one stream app, on each broker and in each world."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Awaitable, Callable
 from contextlib import AsyncExitStack
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, TypeAlias
+from typing import TYPE_CHECKING, Any, Final
 
 import pytest
 from kafka_servers import new_name
@@ -14,16 +13,14 @@ from worlds import ONE_OF_EACH
 
 from effactor.brokers import KafkaBroker, MemoryBroker
 from effactor.stream_agents import App
+from effactor.topics import Broker
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
-
     from _pytest.mark import ParameterSet
 
-    from effactor.topics import Broker
 
-Scenario: TypeAlias = "Callable[[Deployment], Awaitable[None]]"
-Deploy: TypeAlias = "Callable[[Scenario], None]"
+type Scenario = Callable[[Deployment], Awaitable[None]]
+type Deploy = Callable[[Scenario], None]
 
 _SERVERS: Final = {"kafka": "kafka_server"}
 _LIVE, _SIMULATED = ONE_OF_EACH

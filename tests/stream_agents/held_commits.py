@@ -1,20 +1,14 @@
 """A `MemoryBroker` whose commits a test can hold back and refuse, and a look into changelogs."""
 
-from __future__ import annotations
-
+from collections.abc import Callable, Sequence
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 from effactor.brokers import MemoryBroker
 from effactor.stream_agents._records.keys import MARK
-from effactor.topics._changelog import Changelog
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-
-    from effactor.topics import Subscription
-    from effactor.topics._broker import Batch, BrokerBackend, Output
-    from effactor.topics._changelog import ChangelogPage
+from effactor.topics import Subscription
+from effactor.topics._broker import Batch, BrokerBackend, Output
+from effactor.topics._changelog import Changelog, ChangelogPage
 
 
 class _Commit(NamedTuple):

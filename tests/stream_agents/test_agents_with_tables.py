@@ -1,31 +1,22 @@
 """Agents change tables: what an event changes counts once, when it is handled."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
+from collections.abc import AsyncIterator
 from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 import msgspec
 import pytest
 from effort import SEED, scaled
 from stream_agents.held_commits import HeldCommits, stored_entries
-from worlds import Simulated, in_one_world
+from worlds import Simulated, World, in_one_world
 
+from effactor import ActorSystem
 from effactor.brokers import MemoryBroker
-from effactor.interpreters import explore
+from effactor.interpreters import Simulation, explore
 from effactor.stream_agents import App, Record, StreamT, Table, hopping, tumbling
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator
-
-    from worlds import World
-
-    from effactor import ActorSystem
-    from effactor.interpreters import Simulation
-
 
 EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
 

@@ -1,25 +1,19 @@
 """Apps: topics, tasks, timers, tests of agents, and what is refused."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import AsyncIterator, Callable
 from dataclasses import field
-from typing import TYPE_CHECKING, Any, cast
+from typing import Any, cast
 
 import pytest
+from worlds import World
 
+from effactor import ActorSystem
 from effactor.brokers import MemoryBroker
 from effactor.errors import ActorStopped
 from effactor.interpreters import simulate
 from effactor.stream_agents import App, Record, StreamT
 from effactor.topics import Codec
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Callable
-
-    from worlds import World
-
-    from effactor import ActorSystem
 
 
 class Word(Record):

@@ -1,22 +1,17 @@
 """An app that a module defines at import, before any loop runs, in memory and on Kafka."""
 
-from __future__ import annotations
-
 import asyncio
 import sys
+from collections.abc import Iterator
 from importlib import import_module
-from typing import TYPE_CHECKING, Any
+from pathlib import Path
+from typing import Any
 
 import pytest
+from kafka_node import KafkaAddress
+from worlds import World
 
 from effactor.errors import ActorStopped, MessageDropped
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from pathlib import Path
-
-    from kafka_node import KafkaAddress
-    from worlds import World
 
 POST_OFFICE = """
 from effactor import stream_agents as faust

@@ -1,21 +1,15 @@
 """The methods of a stream of events refuse a wrong argument at once, and name it."""
 
-from __future__ import annotations
-
 import re
-from typing import TYPE_CHECKING, Any, Final
+from collections.abc import AsyncIterator, Callable
+from typing import Any, Final
 
 import pytest
 from waiting import until
-from worlds import in_one_world
+from worlds import World, in_one_world
 
 from effactor.stream_agents import App, StreamT
 from effactor.topics import topic
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Callable
-
-    from worlds import World
 
 pytestmark = in_one_world
 

@@ -1,28 +1,21 @@
 """Asks of agents: every one ends, with what the agent yields or with the reason why it does not."""
 
-from __future__ import annotations
-
 import asyncio
 import re
+from collections.abc import AsyncIterator
 from fractions import Fraction
 from itertools import count
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
-from worlds import in_one_of_each, in_one_world
+from worlds import World, in_one_of_each, in_one_world
 
+from effactor import ActorSystem
 from effactor.brokers import MemoryBroker
 from effactor.errors import ActorStopped, AskTimeout, HandlerFailed, MessageDropped
 from effactor.stream_agents import App, Record, StreamT
 from effactor.topics import Encoded, Prefix, topic
 from effactor.topics._codecs import TopicEnvelope
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator
-
-    from worlds import World
-
-    from effactor import ActorSystem
 
 
 class Bill(Record):

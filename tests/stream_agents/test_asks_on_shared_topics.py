@@ -1,7 +1,5 @@
 """If several agents read the topic of an ask, the asked agent replies, and no failure is lost."""
 
-from __future__ import annotations
-
 import asyncio
 import subprocess
 import sys

@@ -1,8 +1,7 @@
 """`App(renames=)` changes the fields of events and of the values of tables."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Any
+from collections.abc import AsyncIterator
+from typing import Any
 
 import pytest
 from class_versions import NEW_ORDER, OLD_ORDER, RENAMES, deployed
@@ -15,9 +14,6 @@ from effactor.stream_agents import App
 from effactor.stream_agents._tables.values import ValueCodec
 from effactor.topics import Codec
 from effactor_interpreters.storage.values import Values
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator
 
 
 @pytest.fixture(params=["memory", pytest.param("kafka", marks=pytest.mark.process)])

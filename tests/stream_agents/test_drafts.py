@@ -1,12 +1,11 @@
 """The events of a batch share a draft. Each sees a dict with the changes of those that counted."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Callable, MutableMapping
 from copy import deepcopy
 from itertools import product
 from operator import setitem
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 import pytest
 from effort import scaled
@@ -14,13 +13,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from effactor.brokers import MemoryBroker
-from effactor.interpreters import simulate
+from effactor.interpreters import Simulation, simulate
 from effactor.stream_agents import App, Record, StreamT, hopping, tumbling
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, MutableMapping
-
-    from effactor.interpreters import Simulation
 
 KEYS: Final = ["a", "1", 1]
 UNENCODABLE: Final[Any] = [object()]

@@ -1,10 +1,9 @@
 """A `Draft` notices each change of its event, and carries nothing over to the next event."""
 
-from __future__ import annotations
-
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
-from typing import TYPE_CHECKING, Any, cast
+from typing import Any, cast
 
 import pytest
 
@@ -13,9 +12,6 @@ from effactor.stream_agents._tables.drafts import Draft
 from effactor.stream_agents._tables.stores import TableDefinition, TableStore
 from effactor.stream_agents._tables.values import ValueCodec
 from effactor.topics._changelog import Changelog
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 
 @dataclass

@@ -1,28 +1,21 @@
 """Events of agents: what is acknowledged has been handled, and what fails comes again."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import AsyncIterator
 from functools import partial
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 import pytest
 from effort import SEED, scaled
 from heartbeats import without_heartbeats
 from waiting import until
+from worlds import World
 
+from effactor import ActorSystem
 from effactor.brokers import MemoryBroker
 from effactor.errors import MessageDropped
-from effactor.interpreters import explore
+from effactor.interpreters import Simulation, explore
 from effactor.stream_agents import App, Event, Record, StreamT
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator
-
-    from worlds import World
-
-    from effactor import ActorSystem
-    from effactor.interpreters import Simulation
 
 # These tests take minutes of virtual time, in which each look is a step.
 at_last = partial(until, seconds=10_000, interval=0.1)

@@ -4,36 +4,29 @@ Each event has its effect on tables and topics exactly once, or is a dead letter
 fault. The oracle is a plain recount of the plan.
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
 from bisect import insort
 from collections import Counter
+from collections.abc import AsyncIterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 import pytest
 from effort import FACTOR, scaled
 from hypothesis import HealthCheck, Phase, given, settings
 from hypothesis import strategies as st
+from kafka_node import KafkaAddress
 from stream_agents.deployments import Deployment
 from waiting import until
 
 from effactor.brokers import KafkaBroker, MemoryBroker
-from effactor.interpreters import simulate
+from effactor.interpreters import Simulation, simulate
 from effactor.schedules import spaced
 from effactor.stream_agents import App, Record, StreamT, Table, tumbling
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Sequence
-
-    from kafka_node import KafkaAddress
-
-    from effactor.interpreters import Simulation
-    from effactor.topics._broker import Output
+from effactor.topics._broker import Output
 
 START: Final = 1_500_000_000  # the time of the first event; one follows every second
 WINDOW: Final = 4  # seconds

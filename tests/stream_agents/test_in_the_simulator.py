@@ -1,7 +1,5 @@
 """The simulator sees the errors and the events of stream agents, and makes events come again."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 from collections import Counter

@@ -1,14 +1,13 @@
 """The join of an agent's stream with a topic: each pair counts exactly once, on every broker."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections import Counter
+from collections.abc import AsyncIterator, Awaitable, Callable
 from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
 from operator import methodcaller
-from typing import TYPE_CHECKING, Any, Final, TypeAlias, override
+from typing import Any, Final, TypeAlias, override
 
 import pytest
 from effort import scaled
@@ -24,16 +23,11 @@ from effactor.programs import pure
 from effactor.schedules import spaced
 from effactor.stream_agents import App, Record, Serde, StreamT, tumbling
 from effactor.streams._join import KeptItems
-from effactor.topics import Subscription
+from effactor.topics import Broker, StoredDeadLetter, Subscription
 from effactor.topics._codecs import TopicEnvelope
 
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Awaitable, Callable
-
-    from effactor.topics import Broker, StoredDeadLetter
-
-Run: TypeAlias = "Callable[[Callable[[Shop], Awaitable[None]]], None]"
-Numbers: TypeAlias = tuple[int | None, int | None]
+type Run = Callable[[Callable[[Shop], Awaitable[None]]], None]
+Numbers: TypeAlias = tuple[int | None, int | None]  # noqa: UP040
 
 SERVERS: Final = {"kafka": "kafka_server"}
 START: Final = 1_500_000_000  # the seconds since 1970 from which the times of events count

@@ -1,31 +1,26 @@
 """The keys of tables and events: their types, and what it costs to have many."""
 
-from __future__ import annotations
-
 import asyncio
 import sys
 import time
+from collections.abc import AsyncIterator, Generator
 from contextlib import contextmanager
 from datetime import date
 from enum import Enum
 from importlib import import_module
-from typing import TYPE_CHECKING, Any
+from types import FrameType
+from typing import Any
 
 import msgspec
 import pydantic
 import pytest
+from kafka_node import KafkaAddress
 from kafka_servers import new_name
 from worlds import Simulated
 
 from effactor.brokers import KafkaBroker, MemoryBroker
 from effactor.stream_agents import App, Record, StreamT, tumbling
 from effactor.topics._changelog import Changelog, ChangelogPage
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Generator
-    from types import FrameType
-
-    from kafka_node import KafkaAddress
 
 
 class Seat(Record):

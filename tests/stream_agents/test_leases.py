@@ -1,24 +1,19 @@
 """Leases that end, pauses and stops lose no event, and blame none."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from heartbeats import without_heartbeats
 from stream_agents.deployments import Deployment, reason_for_end
 from waiting import eventually
-from worlds import in_one_world
+from worlds import World, in_one_world
 
 from effactor.brokers import MemoryBroker
 from effactor.errors import Undecodable
 from effactor.stream_agents import App, StreamT
 from effactor.topics import Subscription, topic
 from effactor.topics._broker import Output
-
-if TYPE_CHECKING:
-    from worlds import World
 
 pytestmark = in_one_world
 

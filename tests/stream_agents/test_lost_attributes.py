@@ -1,7 +1,5 @@
 """A table refuses a dataclass with a public attribute that is no field."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from dataclasses import InitVar, dataclass, make_dataclass
 from functools import cached_property

@@ -1,7 +1,5 @@
 """An agent does not keep the events that it has handled."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 

@@ -1,6 +1,6 @@
 """A `Record` behaves as that of Faust."""
 
-from __future__ import annotations
+from __future__ import annotations  # noqa: TID251 - these tests cover users who write it
 
 from dataclasses import InitVar, dataclass, field, replace
 from typing import Annotated, Any, ClassVar, Optional, Union

@@ -1,18 +1,13 @@
 """What the page on moving from Faust says to write instead of Faust's names."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from waiting import until
+from worlds import World
 
+from effactor import ActorSystem
 from effactor.stream_agents import App, StreamT
-
-if TYPE_CHECKING:
-    from worlds import World
-
-    from effactor import ActorSystem
 
 
 async def test_only_indexing_returns_the_default_of_a_table() -> None:

@@ -1,24 +1,18 @@
 """Events are neither lost nor doubled when loops, tasks and workers end at awkward times."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Callable
-from typing import TYPE_CHECKING, Any, TypeAlias
+from typing import Any
 
 import pytest
-from worlds import in_one_world
+from worlds import World, in_one_world
 
 from effactor.brokers import MemoryBroker
 from effactor.errors import ActorStopped
 from effactor.stream_agents import App, Record, StreamT
+from effactor.topics._broker import Broker
 
-if TYPE_CHECKING:
-    from worlds import World
-
-    from effactor.topics._broker import Broker
-
-Connect: TypeAlias = "Callable[[], Broker]"
+type Connect = Callable[[], Broker]
 
 CAPACITY = 10
 

@@ -1,16 +1,16 @@
 """An agent has one loop with one unit at a time, which counts when the loop asks for the next."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, Final, TypeAlias
+from datetime import datetime
+from typing import Any, Final
 
 import pytest
 from stream_agents import deployments
 from stream_agents.deployments import Deploy, Deployment, brokers, reason_for_end
 from waiting import eventually, until
-from worlds import in_one_world
+from worlds import World, in_one_world
 
 from effactor import pure
 from effactor.brokers import MemoryBroker
@@ -20,14 +20,8 @@ from effactor.schedules import spaced
 from effactor.stream_agents import App, StreamT, tumbling
 from effactor.streams import Stream, every, stream_of
 
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Awaitable, Callable
-    from datetime import datetime
-
-    from worlds import World
-
-Transfer: TypeAlias = "Callable[[int], Awaitable[bool]]"
-Function: TypeAlias = "Callable[[Any, Transfer], Awaitable[None]]"
+type Transfer = Callable[[int], Awaitable[bool]]
+type Function = Callable[[Any, Transfer], Awaitable[None]]
 
 FLAKY: Final = 10  # the cents of a transfer that stops halfway once
 BAD: Final = 100  # and of one that always does

@@ -1,10 +1,9 @@
 """What deployments and operators do to stored tables is noticed, and never counted wrongly."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Awaitable, Callable
 from dataclasses import make_dataclass
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from stream_agents.deployments import Deployment, reason_for_end
@@ -17,9 +16,6 @@ from effactor.streams import received
 from effactor.topics import Subscription
 from effactor.topics._changelog import Changelog
 from effactor_interpreters.brokers.memory import MemoryBackend
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
 
 KEYS = "abcdefgh"
 CHANGELOG = "shop-counts-changelog"

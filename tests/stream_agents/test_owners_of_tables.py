@@ -1,23 +1,17 @@
 """Each table has one owner, which `App.start` finds without running the code of agents."""
 
-from __future__ import annotations
-
+from collections.abc import AsyncIterator, Callable
 from dataclasses import dataclass
 from functools import partial, wraps
 from types import ModuleType
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from waiting import eventually
-from worlds import in_one_world
+from worlds import World, in_one_world
 
 from effactor.brokers import MemoryBroker
 from effactor.stream_agents import App, StreamT, tumbling
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Callable
-
-    from worlds import World
 
 pytestmark = in_one_world
 

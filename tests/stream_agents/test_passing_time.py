@@ -1,30 +1,23 @@
 """Time passes in tables by the timestamps of records, and also while no event comes."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import AsyncIterator
 from datetime import UTC, datetime
 from itertools import pairwise
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 import pytest
 from kafka_servers import new_name
 from stream_agents.held_commits import HeldCommits, stored_entries
 from waiting import until
-from worlds import Simulated
+from worlds import Simulated, World
 
 from effactor.brokers import MemoryBroker
 from effactor.errors import ActorStopped
 from effactor.schedules import spaced
 from effactor.stream_agents import App, StreamT, Table, hopping, tumbling
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator
-
-    from worlds import World
-
-    from effactor.stream_agents._windows.kinds import Windows
-    from effactor.topics import Broker
+from effactor.stream_agents._windows.kinds import Windows
+from effactor.topics import Broker
 
 simulated = pytest.mark.parametrize("world", [Simulated(0)], ids=["simulated-0"])
 

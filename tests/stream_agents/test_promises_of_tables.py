@@ -4,11 +4,10 @@ The first promise, one owner, needs no broker and is in `test_owners_of_tables.p
 that windows close and keys expire without an event, is in `test_time_in_tables.py`.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
-from typing import TYPE_CHECKING, Any, Literal
+from collections.abc import AsyncIterator
+from typing import Any, Literal
 
 import pytest
 from stream_agents import deployments
@@ -19,12 +18,8 @@ from effactor.errors import Undecodable
 from effactor.stream_agents import App, StreamT
 from effactor.stream_agents._tables import registry
 from effactor.topics import Subscription
+from effactor.topics._broker import BrokerBackend
 from effactor_interpreters.brokers.kafka.broker import KafkaBackend
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator
-
-    from effactor.topics._broker import BrokerBackend
 
 KEYS = "abcdefgh"
 

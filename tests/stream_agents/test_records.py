@@ -1,31 +1,24 @@
 """A record is whole on every broker: its timestamp, its headers, and None as a tombstone."""
 
-from __future__ import annotations
-
 import asyncio
 import re
+from collections.abc import AsyncIterator, Awaitable, Callable
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta, timezone
-from typing import TYPE_CHECKING, Any, Final, TypeAlias
+from typing import Any, Final
 
 import attrs
 import pydantic
 import pytest
 from kafka_servers import new_name
 from waiting import until
-from worlds import WORLDS, in_one_world, marks_of
+from worlds import WORLDS, World, in_one_world, marks_of
 
 from effactor.brokers import KafkaBroker, MemoryBroker
 from effactor.errors import Unencodable
 from effactor.stream_agents import App, Event, Record, StreamT
 
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Awaitable, Callable
-
-    from worlds import World
-
-
-Run: TypeAlias = "Callable[[Callable[[App], Awaitable[None]]], None]"
+type Run = Callable[[Callable[[App], Awaitable[None]]], None]
 
 SERVERS: Final = {"kafka": "kafka_server"}
 NOON: Final = datetime(2024, 5, 1, 12, 0, 0, 1000, tzinfo=UTC)

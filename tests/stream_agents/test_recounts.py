@@ -1,27 +1,21 @@
 """The values of tables are those of a recount of all events, whatever fails or comes again."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import defaultdict
 from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 import pytest
 from effort import scaled
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from stream_agents.held_commits import HeldCommits
-from worlds import in_one_of_each
+from worlds import World, in_one_of_each
 
 from effactor.schedules import spaced
 from effactor.stream_agents import App, Record, StreamT, hopping
-
-if TYPE_CHECKING:
-    from worlds import World
-
-    from effactor.topics import Broker
+from effactor.topics import Broker
 
 EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
 PARTITION_OF: Final = {"a": 1, "b": 1, "d": 0, "e": 0}

@@ -1,22 +1,17 @@
 """What an agent knows of an event after `group_by`, and which keys of its tables it may use."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Any
+from collections.abc import AsyncIterator
+from typing import Any
 from uuid import uuid4
 
 import pytest
+from kafka_node import KafkaAddress
 from stream_agents import deployments
 from stream_agents.deployments import Deploy, Deployment, brokers
 from waiting import until
 
 from effactor.stream_agents import App, Record, Serde, StreamT, tumbling
 from effactor.stream_agents._loop.routes import Route
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator
-
-    from kafka_node import KafkaAddress
 
 
 async def positions_after(steps: str, names: list[str], broker: str = "memory") -> list[Any]:

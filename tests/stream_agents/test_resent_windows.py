@@ -1,7 +1,5 @@
 """The dead letter of a window comes again to an agent, which may have changed meanwhile."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

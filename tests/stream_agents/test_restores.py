@@ -1,34 +1,26 @@
 """No event is handled with a table that may be incomplete or stale, whatever the broker does."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING, Any, cast, override
+from typing import Any, cast, override
 
 import pytest
 from opentelemetry.sdk.metrics import MeterProvider
 from opentelemetry.sdk.metrics.export import InMemoryMetricReader
 from stream_agents.deployments import Deployment, reason_for_end
 from waiting import eventually
-from worlds import in_one_of_each
+from worlds import World, in_one_of_each
 
 from effactor.interpreters import trace_messages
 from effactor.stream_agents import StreamT
 from effactor.topics import Broker, Subscription, topic
-from effactor.topics._broker import BrokerBackend
+from effactor.topics._broker import Batch, BrokerBackend, Member, Output
 from effactor.topics._changelog import Changelog, ChangelogPage
 from effactor_interpreters.brokers.memory import MemoryBackend
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Mapping, Sequence
-
-    from worlds import World
-
-    from effactor.topics._broker import Batch, Member, Output
 
 pytestmark = in_one_of_each
 

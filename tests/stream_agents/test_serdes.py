@@ -1,29 +1,23 @@
 """confluent-kafka's serializers for Avro, Protobuf and JSON Schema, with its mock registry."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import threading
+from collections.abc import AsyncIterator, Callable
 from contextlib import suppress
 from dataclasses import asdict, dataclass
 from importlib import import_module
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 import pytest
+from kafka_node import KafkaAddress
 from kafka_servers import new_name
 from waiting import until
 
 from effactor.brokers import KafkaBroker, MemoryBroker
 from effactor.errors import Unencodable
 from effactor.stream_agents import App, Serde, StreamT
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Callable
-
-    from kafka_node import KafkaAddress
-
-    from effactor.topics import Broker, StoredDeadLetter
+from effactor.topics import Broker, StoredDeadLetter
 
 pytestmark = pytest.mark.process  # the serializers are not in the dependency group `test`
 

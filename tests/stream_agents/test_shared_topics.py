@@ -1,7 +1,5 @@
 """Keys and values keep their types in tables, asks and `group_by`, whoever has written them."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import AsyncIterator
 from enum import IntEnum, StrEnum

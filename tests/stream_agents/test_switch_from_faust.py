@@ -3,8 +3,6 @@
 The first test runs real faust-streaming. The others commit Faust's offsets with a plain client.
 """
 
-from __future__ import annotations
-
 import asyncio
 import subprocess
 from collections import defaultdict

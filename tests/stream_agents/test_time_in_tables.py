@@ -1,36 +1,27 @@
 """Windows close and keys expire at the right time, and once."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
+from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import suppress
 from datetime import UTC, datetime
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 import pytest
 from effort import scaled
 from hypothesis import given, settings
 from hypothesis import strategies as st
+from kafka_node import KafkaAddress
 from kafka_servers import new_name
 from stream_agents.held_commits import stored_entries
 from waiting import until
-from worlds import in_one_of_each
+from worlds import World, in_one_of_each
 
 from effactor.brokers import KafkaBroker, MemoryBroker
 from effactor.errors import MessageDropped
 from effactor.interpreters import Simulation, simulate
 from effactor.stream_agents import App, Record, StreamT, hopping, tumbling
-from effactor.topics import Subscription
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Awaitable, Callable
-
-    from kafka_node import KafkaAddress
-    from worlds import World
-
-    from effactor.topics import Broker
-
+from effactor.topics import Broker, Subscription
 
 EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
 

@@ -1,7 +1,5 @@
 """Timers on the leader, and `app.crontab`."""
 
-from __future__ import annotations
-
 import asyncio
 import signal
 import subprocess
@@ -11,23 +9,19 @@ from contextlib import ExitStack
 from datetime import UTC, datetime, timedelta
 from importlib import import_module
 from itertools import pairwise
-from typing import TYPE_CHECKING, Any
+from pathlib import Path
+from typing import Any
 from uuid import uuid4
 from zoneinfo import ZoneInfo
 
 import pytest
-from worlds import in_one_world
+from kafka_node import KafkaAddress
+from worlds import World, in_one_world
 
 from effactor.brokers import MemoryBroker
 from effactor.interpreters import simulate
 from effactor.programs import free_cron
 from effactor.stream_agents import App
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from kafka_node import KafkaAddress
-    from worlds import World
 
 
 @in_one_world

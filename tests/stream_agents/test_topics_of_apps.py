@@ -1,7 +1,5 @@
 """The topics of an app behave alike on all brokers: partitions, concurrency and encoding."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 import sys
@@ -10,22 +8,17 @@ from collections.abc import AsyncIterator, Callable
 from dataclasses import make_dataclass
 from fractions import Fraction
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
-from worlds import FakeClockLoop
+from worlds import FakeClockLoop, World
 
 from effactor import ActorSystem
 from effactor.brokers import MemoryBroker
 from effactor.errors import AskTimeout, Unencodable
 from effactor.schedules import spaced
 from effactor.stream_agents import App, Record, StreamAgent, StreamT
-from effactor.topics import Subscription, topic
-
-if TYPE_CHECKING:
-    from worlds import World
-
-    from effactor.topics import Broker
+from effactor.topics import Broker, Subscription, topic
 
 Connect = Callable[..., "Broker"]
 Run = Callable[[Callable[[Connect], Any]], Any]

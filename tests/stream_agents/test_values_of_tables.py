@@ -1,32 +1,26 @@
 """A table holds what a restart would read, and no version of the code loses what another stored."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import defaultdict
+from collections.abc import AsyncIterator
 from copy import deepcopy
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from enum import StrEnum
 from functools import cached_property
 from operator import delitem
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 import pytest
 from stream_agents.held_commits import stored_entries
 from waiting import eventually, until
-from worlds import in_one_world
+from worlds import World, in_one_world
 
 from effactor.brokers import MemoryBroker
 from effactor.errors import ActorStopped, Undecodable, Unencodable
 from effactor.interpreters import Simulation, simulate
 from effactor.stream_agents import App, Record, StreamT, hopping, tumbling
 from effactor.topics._changelog import Changelog
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator
-
-    from worlds import World
 
 CHANGELOG: Final = Changelog("shop-values-changelog", 1)
 

@@ -1,23 +1,16 @@
 """`App(propagate=True)`: an agent has the context variables of each event's sender."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Awaitable, Callable
 from contextvars import ContextVar
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
+from worlds import World
 
-from effactor import Actor, SendOptions
+from effactor import Actor, ActorSystem, SendOptions
 from effactor.programs import step_key
 from effactor.stream_agents import App, StreamT
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
-
-    from worlds import World
-
-    from effactor import ActorSystem
 
 USER: ContextVar[str] = ContextVar("user")  # without a default, so only a token can unset it
 ITEM: ContextVar[int | None] = ContextVar("item", default=None)

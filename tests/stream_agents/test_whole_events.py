@@ -1,27 +1,19 @@
 """An event, or a list of events, takes effect as a whole or not at all."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
-from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, TypeAlias
+from collections.abc import AsyncIterator, Callable
+from typing import Any
 
 import pytest
-from worlds import in_one_world
+from worlds import World, in_one_world
 
 from effactor.brokers import MemoryBroker
 from effactor.errors import Unencodable
 from effactor.stream_agents import App, StreamT, tumbling
+from effactor.topics._broker import Broker
 
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator
-
-    from worlds import World
-
-    from effactor.topics._broker import Broker
-
-Connect: TypeAlias = "Callable[[], Broker]"
+type Connect = Callable[[], Broker]
 
 
 @pytest.fixture

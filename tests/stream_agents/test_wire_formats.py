@@ -4,8 +4,6 @@ The oracle is what Faust does with the same sample. Each exception to it names a
 on the migration page, and the rows of that table are samples too.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import re

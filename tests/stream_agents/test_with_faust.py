@@ -1,7 +1,5 @@
 """Stream agents exchange events and asks with real faust-streaming, over Kafka."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections.abc import AsyncIterator

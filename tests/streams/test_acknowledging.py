@@ -1,27 +1,20 @@
 """Messages of consumer groups are acknowledged once the last step has handled them."""
 
-from __future__ import annotations
-
 import asyncio
-from typing import TYPE_CHECKING, Any, Final
+from collections.abc import Callable
+from typing import Any, Final
 
 import pytest
+from worlds import World
 
-from effactor import ActorSystem, free_call, free_sleep, pure
+from effactor import ActorSystem, Program, free_call, free_sleep, pure
 from effactor.brokers import MemoryBroker
 from effactor.streams import Stream, every, received, stream_of
 from effactor.topics import Subscription, topic
 from effactor_interpreters.runtime.system.actor_system import system_of
 from effactor_interpreters.runtime.topics.system_topics import topics_of
 
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from worlds import World
-
-    from effactor import Program
-
-    Pipeline = Callable[[Stream[int]], Stream[Any, Any]]
+type Pipeline = Callable[[Stream[int]], Stream[Any, Any]]
 
 numbers: Final = topic("numbers", int, key=str, partitions=3)
 group: Final = Subscription(numbers, group="readers")

@@ -1,25 +1,18 @@
 """Sources are left at once, and their finalizers run once, however a stream ends."""
 
-from __future__ import annotations
-
 import asyncio
-from typing import TYPE_CHECKING, Any, Final
+from collections.abc import AsyncIterator, Awaitable, Callable
+from typing import Any, Final
 
 import pytest
 from effort import SEED, scaled
 from streams.watched_sources import Watched
+from worlds import World
 
 from effactor import ActorSystem, fail, free_call, free_sleep, pure
 from effactor.errors import Timeout
-from effactor.interpreters import explore
+from effactor.interpreters import Simulation, explore
 from effactor.streams import Stream, every, stream_of
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Awaitable, Callable
-
-    from worlds import World
-
-    from effactor.interpreters import Simulation
 
 
 def no_key(_: int) -> int:

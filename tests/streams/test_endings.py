@@ -1,10 +1,9 @@
 """`zip`, `take_while`, `flat_map` with concurrency, `timeout`, `recover_with` and `ensure`."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Callable
 from itertools import takewhile
-from typing import TYPE_CHECKING, Any, TypeAlias
+from typing import Any
 
 import pytest
 from effort import SEED, scaled
@@ -12,17 +11,11 @@ from hypothesis import given
 from hypothesis import strategies as st
 from streams.watched_sources import Watched
 
-from effactor import ActorSystem, fail, free_call, free_sleep, pure
+from effactor import ActorSystem, Program, fail, free_call, free_sleep, pure
 from effactor.errors import Timeout
-from effactor.interpreters import dry_run, explore, simulate
+from effactor.interpreters import Simulation, dry_run, explore, simulate
 from effactor.streams import Stream, every, stream_of
 from effactor.testing import cancel_anywhere
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor import Program
-    from effactor.interpreters import Simulation
 
 NUMBERS = st.lists(st.integers(0, 3), max_size=6)
 
@@ -74,7 +67,7 @@ async def test_flat_map_runs_no_more_streams_than_allowed(system: ActorSystem) -
     assert max(running) == 3
 
 
-Numbers: TypeAlias = Stream[int, Any]
+type Numbers = Stream[int, Any]
 
 COMBINING: dict[str, Callable[[Numbers, Numbers], Stream[Any, Any]]] = {
     "zip": lambda broken, other: broken.zip(other),

@@ -1,29 +1,21 @@
 """Joins: the same pairs as a loop over all items, in whatever order they come."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
+from collections.abc import AsyncIterator, Iterable
 from datetime import UTC, datetime, timedelta
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from worlds import Simulated, in_one_of_each
+from worlds import Simulated, World, in_one_of_each
 
+from effactor import ActorSystem
 from effactor.interpreters import dry_run
 from effactor.streams import every, received, stream_of
-from effactor.streams._join import Pairs
+from effactor.streams._join import How, Pairs
 from effactor.topics import topic
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Iterable
-
-    from worlds import World
-
-    from effactor import ActorSystem
-    from effactor.streams._join import How
 
 EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 

@@ -1,21 +1,21 @@
 """Where the items of streams come from, and how far a source may be ahead."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import AsyncIterator, Callable
 from dataclasses import dataclass
 from itertools import count
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 import pytest
 from streams.watched_sources import Watched
-from worlds import Live, in_one_of_each, in_one_world
+from worlds import Live, World, in_one_of_each, in_one_world
 
 from effactor import (
     Actor,
     ActorRef,
     ActorSystem,
     Message,
+    Program,
     free_call,
     free_sleep,
     handler,
@@ -27,14 +27,6 @@ from effactor.errors import ChannelClosed, ChannelFull
 from effactor.interpreters import Simulation, simulate
 from effactor.streams import Channel, Stream, every, received, replies, stream_of
 from effactor.topics import topic
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Callable
-
-    from worlds import World
-
-    from effactor import Program
-
 
 prices = topic("prices", int)
 

@@ -1,30 +1,23 @@
 """Laws of the steps of streams, in every world, whether or not a source has to be waited for."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
+from collections.abc import Callable, Sequence
 from itertools import chain
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 import pytest
 from effort import scaled
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from streams.watched_sources import Watched
-from worlds import in_all
+from worlds import World, in_all
 
-from effactor import free_call, free_sleep, pure
+from effactor import ActorSystem, free_call, free_sleep, pure
 from effactor.streams import Stream, stream_of
 
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+type Function = Callable[[int], Stream[Any]]
 
-    from worlds import World
-
-    Function = Callable[[int], Stream[Any]]
-
-    from effactor import ActorSystem
 
 numbers = st.lists(st.integers(0, 9), max_size=8)
 

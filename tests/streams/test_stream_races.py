@@ -1,21 +1,15 @@
 """No order of events loses an item of a channel or of a consumer group."""
 
-from __future__ import annotations
-
 import asyncio
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 import pytest
 
-from effactor import free_sleep, pure
+from effactor import Program, free_sleep, pure
 from effactor.errors import Timeout
-from effactor.interpreters import explore
+from effactor.interpreters import Simulation, explore
 from effactor.streams import Channel, received, stream_of
 from effactor.topics import Subscription, topic
-
-if TYPE_CHECKING:
-    from effactor import Program
-    from effactor.interpreters import Simulation
 
 numbers: Final = topic("numbers", int, key=str, partitions=2)
 

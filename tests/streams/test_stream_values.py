@@ -1,22 +1,16 @@
 """Streams are values: they are compared, pickled and dry run, and nothing is performed."""
 
-from __future__ import annotations
-
 import operator
 import pickle
-from typing import TYPE_CHECKING, Any, Final
+from collections.abc import AsyncIterator, Iterator
+from typing import Any, Final
 
 import pytest
 
-from effactor import Succeeded, free_log, pure
+from effactor import Program, Succeeded, free_log, pure
 from effactor.interpreters import dry_run
 from effactor.streams import Stream, every, received, stream_of
 from effactor.topics import Subscription, topic
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Iterator
-
-    from effactor import Program
 
 prices: Final = topic("prices", int)
 group: Final = Subscription(prices, group="audit")

@@ -1,17 +1,10 @@
 """Sources that say what is done with them."""
 
-from __future__ import annotations
-
 import asyncio
-from typing import TYPE_CHECKING, Generic, TypeVar
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Iterable
-
-A = TypeVar("A")
+from collections.abc import AsyncIterator, Iterable
 
 
-class Watched(Generic[A]):
+class Watched[A]:
     """An async iterable that counts its runs, its items, and how often it was left."""
 
     def __init__(self, items: Iterable[A], seconds: float = 0) -> None:

@@ -1,17 +1,13 @@
 """Persistent actors that send, for tests of the outbox."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import Any
 from unittest import mock
 
 from effactor import Actor, ActorSystem, Message, handler, virtual
 from effactor_interpreters.runtime.outbox import relay
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
 
 
 @dataclass(frozen=True)

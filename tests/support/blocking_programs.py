@@ -4,14 +4,13 @@ Beside the workflows, each replica has log handlers that block on request, and c
 own `Durable` while the loop is about to block.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import threading
 import time
+from collections.abc import Iterator
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Final, Literal, override
+from typing import Any, Final, Literal, override
 
 from replica_programs import add, folder, note, wait_at
 from waiting import block_until
@@ -27,11 +26,7 @@ from effactor import (
     program,
 )
 from effactor.coordination import Limit
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from effactor.durable import Durable
+from effactor.durable import Durable
 
 Place = Literal["async step", "def step", "body", "log of a step", "log of effactor"]
 Work = Literal["async", "thread", "sleep", "signal", "actor", "child", "permit", "gather"]

@@ -1,9 +1,8 @@
 """Chromium, a page that is watched for errors and foreign requests, and axe-core."""
 
-from __future__ import annotations
-
 import selectors
 import shutil
+from collections.abc import Generator
 from contextlib import contextmanager
 from importlib import import_module
 from typing import TYPE_CHECKING
@@ -11,8 +10,6 @@ from typing import TYPE_CHECKING
 import pytest
 
 if TYPE_CHECKING:
-    from collections.abc import Generator
-
     from playwright.sync_api import Browser, ConsoleMessage, Dialog, Page, Request
 
 

@@ -1,15 +1,10 @@
 """Interpreters that need no system: those that the laws check most."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from effactor import Program, run_free
-from effactor.interpreters import step
+from effactor.interpreters import Request, step
 from effactor.programs import Exit, Sleep
-
-if TYPE_CHECKING:
-    from effactor.interpreters import Request
 
 
 def virtual(program: Program[Any, Any]) -> Exit[Any, Any]:

@@ -5,8 +5,6 @@
 It runs before any set-up, so it imports only the standard library. parts.py has the table.
 """
 
-from __future__ import annotations
-
 import re
 import subprocess
 import sys

@@ -1,15 +1,11 @@
 """Versions of a module whose classes change from one deploy to the next."""
 
-from __future__ import annotations
-
 import sys
+from collections.abc import Generator
 from contextlib import contextmanager
 from textwrap import dedent
 from types import ModuleType
-from typing import TYPE_CHECKING, Any, Final
-
-if TYPE_CHECKING:
-    from collections.abc import Generator
+from typing import Any, Final
 
 MODULE: Final = "depot"
 _PRELUDE: Final = """

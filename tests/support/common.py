@@ -1,7 +1,5 @@
 """Messages, errors, actors and helpers that many modules of tests use."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 from collections.abc import Awaitable, Callable, Iterator

@@ -1,15 +1,11 @@
 """A server of language models on this machine, which answers what a test says."""
 
-from __future__ import annotations
-
 import asyncio
 import json
+from collections.abc import AsyncGenerator
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator
+from typing import Any
 
 STREAMED = "text/event-stream"
 

@@ -1,21 +1,16 @@
 """Run one program live, in the simulator, in a dry run and durably."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Any, Protocol
+from collections.abc import Mapping
+from typing import Any, Protocol
 
 import pytest
 from lives import life
 from worlds import Live
 
+from effactor import Program
 from effactor.errors import RunStuck
 from effactor.interpreters import dry_run, simulate
 from effactor_interpreters.fibers.synchronous import answer_of
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from effactor import Program
 
 
 class Interpreter(Protocol):

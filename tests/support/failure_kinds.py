@@ -1,10 +1,10 @@
 """A failing scenario for each kind of race that the page of a failure names."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Callable
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from pathlib import Path
+from typing import Any
 
 import aiosqlite
 
@@ -24,10 +24,6 @@ from effactor import (
 from effactor.durable import Durable
 from effactor.interpreters import Simulation, SimulationFailure, explore
 from effactor.testing import crash_sweep
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from pathlib import Path
 
 
 def failure_of(scenario: Any, **options: Any) -> SimulationFailure:

@@ -1,17 +1,12 @@
 """`FaultyNetwork`: a TCP proxy between one process and a server, with the faults of a network."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import struct
+from collections.abc import AsyncGenerator
 from contextlib import ExitStack, asynccontextmanager, suppress
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING
 from urllib.parse import urlsplit
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator
 
 _CHUNK = 1 << 16  # bytes
 

@@ -4,18 +4,14 @@ Batches form only under load, so most tests would never meet one. `make test-bat
 `make campaign-sql` set the variable below. pytest and the launchers of worker processes obey it.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
-from typing import TYPE_CHECKING, Any, Final
+from collections.abc import Callable, Coroutine
+from typing import Any, Final
 
-if TYPE_CHECKING:
-    from collections.abc import Callable, Coroutine
+from effactor_interpreters.storage.postgres.batches import Batch
 
-    from effactor_interpreters.storage.postgres.batches import Batch
-
-    Attempt = Callable[[Batch], Coroutine[Any, Any, None]]
+type Attempt = Callable[[Batch], Coroutine[Any, Any, None]]
 
 VARIABLE: Final = "EFFACTOR_FORCE_BATCHES"
 _SYNTAX_ERROR: Final = "42601"

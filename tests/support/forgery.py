@@ -1,17 +1,13 @@
 """Forge stored values, and notice if decoding touches a shared object."""
 
-from __future__ import annotations
-
 import copy
 import json
-from typing import TYPE_CHECKING, Any
+from collections.abc import Iterator
+from typing import Any
 
 from hypothesis import strategies as st
 
 from effactor._internal.quoting import class_of
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
 
 _ATOMS: list[object] = [None, True, 0, -1, 10**12, 1.5, "", "a", "1e999999999", [], {}]
 

@@ -1,16 +1,11 @@
 """Lets this code begin runs in format 6, so that a test can check the rules of that format."""
 
-from __future__ import annotations
-
+from collections.abc import Generator
 from contextlib import contextmanager
-from typing import TYPE_CHECKING
 from unittest.mock import patch
 
 from effactor_interpreters.durable.records import formats
 from effactor_interpreters.durable.records.programs import ProgramCall
-
-if TYPE_CHECKING:
-    from collections.abc import Generator
 
 
 @contextmanager

@@ -5,8 +5,6 @@ with `fragment`, supplies the surroundings, and checks what the page promises. `
 `file_of` read the other blocks, for tests that put a recipe through more than its page does.
 """
 
-from __future__ import annotations
-
 import ast
 import re
 from collections.abc import Callable

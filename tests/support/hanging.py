@@ -1,17 +1,12 @@
 """The event loops of tests: one that hangs raises an error that says what waits, and where."""
 
-from __future__ import annotations
-
 import gc
 import selectors
 import threading
 from time import process_time
 from traceback import StackSummary
-from types import CoroutineType
-from typing import TYPE_CHECKING, Any
-
-if TYPE_CHECKING:
-    from types import FrameType
+from types import CoroutineType, FrameType
+from typing import Any
 
 SILENCE_TIMEOUT = 10.0
 """Seconds without any event after which a loop hangs."""

@@ -1,16 +1,11 @@
 """Lets the leases of consumer groups end, as if the processes of their members were paused."""
 
-from __future__ import annotations
-
+from collections.abc import Generator
 from contextlib import contextmanager
-from typing import TYPE_CHECKING
 
 import pytest
 
 from effactor_interpreters.runtime.topics.group_leases import LeaseRenewals
-
-if TYPE_CHECKING:
-    from collections.abc import Generator
 
 
 def _renew_nothing(*_arguments: object) -> None:

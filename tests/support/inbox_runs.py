@@ -1,7 +1,5 @@
 """Durable runs with inboxes in several states, for the page of runs and the command."""
 
-from __future__ import annotations
-
 import asyncio
 from dataclasses import dataclass, field
 from typing import Any

@@ -4,22 +4,18 @@ Each node is a broker and a controller. The default of the cluster is one replic
 three only if whoever created it has asked for them.
 """
 
-from __future__ import annotations
-
 import re
 import subprocess
+from collections.abc import Generator, Iterable, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 import confluent_kafka
 import confluent_kafka.admin
 from kafka_node import PASSWORD, USER, KafkaProcess, free_addresses
 from waiting import block_until
-
-if TYPE_CHECKING:
-    from collections.abc import Generator, Iterable, Mapping
 
 kafka: Final[Any] = confluent_kafka
 kafka_admin: Final[Any] = confluent_kafka.admin

@@ -7,21 +7,17 @@ It needs only the standard library, because the demo and the benchmarks use it, 
 runs a command with EFFACTOR_BROKER=kafka://HOST:PORT, and ends the node after it.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import socket
 import subprocess
 import sys
+from collections.abc import Generator, Mapping
 from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from time import monotonic, sleep
-from typing import TYPE_CHECKING, Final
-
-if TYPE_CHECKING:
-    from collections.abc import Generator, Mapping
+from typing import Final
 
 JARS: Final = Path(__file__).parents[2] / ".venv" / "share" / "kafka"
 PEERS: Final = JARS.with_name("peers") / "bin" / "python"

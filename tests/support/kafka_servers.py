@@ -3,17 +3,12 @@
 A start costs several seconds of processor time: share `kafka_server` where a test does no harm.
 """
 
-from __future__ import annotations
-
 import os
-from typing import TYPE_CHECKING
+from collections.abc import Callable, Iterator, Mapping
 from uuid import uuid4
 
 import pytest
 from kafka_node import KafkaAddress, KafkaNode, any_kafka
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Mapping
 
 
 def new_name() -> str:

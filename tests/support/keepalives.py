@@ -1,7 +1,5 @@
 """Asks Linux how long a TCP connection waits for a server that has vanished."""
 
-from __future__ import annotations
-
 import os
 import socket
 from functools import partial

@@ -5,12 +5,12 @@ the tests that have none of them, and the gate all but `campaign`. parts.py divi
 further.
 """
 
-from __future__ import annotations
-
 import os
 from collections import Counter
+from collections.abc import Callable, Generator
 from functools import partial
 from importlib.util import find_spec
+from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 import pytest
@@ -19,9 +19,6 @@ from parts import PARTS, part_of, parts_of_file
 from started_programs import refusing_servers
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Generator
-    from pathlib import Path
-
     from _pytest.fixtures import SubRequest
 
 SERVERS: Final = {

@@ -1,19 +1,15 @@
 """Read and change the leases of persistent actors directly in their store."""
 
-from __future__ import annotations
-
 import time
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
+from effactor import ActorSystem
 from effactor_interpreters.runtime.persistence.persistent_classes import require_store
 from effactor_interpreters.runtime.system.actor_system import system_of
 from effactor_interpreters.storage.actor_leases import LEASE, LeaseTerms
+from effactor_interpreters.storage.store import LeasedActor, Store, StoredName
 from effactor_interpreters.storage.transactions import execute
-
-if TYPE_CHECKING:
-    from effactor import ActorSystem
-    from effactor_interpreters.storage.store import LeasedActor, Store, StoredName
 
 
 def store_of(system: ActorSystem) -> Store:

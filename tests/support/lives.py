@@ -1,30 +1,24 @@
 """What the tests of durable workflows share: one life of a process, and a workload."""
 
-from __future__ import annotations
-
 import asyncio
 import inspect
+from collections.abc import AsyncGenerator, Awaitable, Callable
+from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass, field
 from functools import wraps
-from typing import TYPE_CHECKING, Any, ParamSpec, cast
+from typing import Any, cast
 from uuid import uuid4
 
 from waiting import until
 
 from effactor import Actor, ActorSystem, Do, Message, Program, handler, program
 from effactor._internal.context_managers import asynccontextmanager
+from effactor._internal.lazy_annotations import signature
 from effactor.durable import Durable
 from effactor.errors import RunStuck
 from effactor.interpreters import simulate
+from effactor_interpreters.durable.records.events import JournalEvent
 from effactor_interpreters.durable.sql.engine import SqlEngine
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator, Awaitable, Callable
-    from contextlib import AbstractAsyncContextManager
-
-    from effactor_interpreters.durable.records.events import JournalEvent
-
-P = ParamSpec("P")
 
 # The seeds of a simulated test. The gate leaves the further orders to the campaign.
 FIRST_ORDER = (0,)
@@ -231,7 +225,7 @@ def run_in_orders(test: Callable[[], Awaitable[None]], seeds: tuple[int, ...]) -
         assert ended.value
 
 
-def simulated(test: Callable[P, Awaitable[None]]) -> Callable[P, None]:
+def simulated[**P](test: Callable[P, Awaitable[None]]) -> Callable[P, None]:
     """Run a test in virtual time, on the real SQL in memory, in three orders.
 
     The fixture `order_seeds` divides the orders into two cases. A direct call runs all three.
@@ -243,7 +237,7 @@ def simulated(test: Callable[P, Awaitable[None]]) -> Callable[P, None]:
     ) -> None:
         run_in_orders(lambda: test(*args, **kwargs), order_seeds)
 
-    parameters = inspect.signature(test).parameters.values()
+    parameters = signature(test).parameters.values()
     seeds = inspect.Parameter("order_seeds", inspect.Parameter.KEYWORD_ONLY)
     vars(run)["__signature__"] = inspect.Signature([*parameters, seeds])
     return cast("Callable[P, None]", run)  # only pytest passes `order_seeds`

@@ -4,8 +4,6 @@ That process prints a line when it is ready, and the id of each job when its han
 MAX_ATTEMPTS as a third argument, it is a pool that the job "kills" kills.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal

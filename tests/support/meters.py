@@ -1,7 +1,5 @@
 """`Meters`: the metrics of a test. It needs OpenTelemetry's SDK, which the group `core` lacks."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

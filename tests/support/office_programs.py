@@ -3,8 +3,6 @@
 All tenants share one `Limit`, and each signal is handled with a permit and by a child run.
 """
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import suppress
 from typing import Any, Final

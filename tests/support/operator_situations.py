@@ -4,20 +4,16 @@
 which have one cause. `ANSWERS` is what each way to operate runs must then answer.
 """
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Final, Literal, NamedTuple
+from typing import Final, Literal, NamedTuple
 
 from effactor import ActorSystem, Do, Timeout, fail, free_call, free_wait_for_signal, program
 from effactor.durable import Durable
 from effactor.errors import RunStuck
 from effactor.programs import free_run_child
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
 
 
 @dataclass

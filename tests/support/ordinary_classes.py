@@ -1,7 +1,5 @@
 """The ordinary kinds of classes that users write for their errors, messages and replies."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, make_dataclass
 from functools import cache
 from typing import Any, Final

@@ -1,26 +1,18 @@
 """Force two transactions on Postgres to overlap: one is held open just before its commit."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import AsyncGenerator, Awaitable, Callable
 from contextlib import asynccontextmanager
 from functools import partial
-from typing import TYPE_CHECKING, NamedTuple, TypeVar
+from typing import NamedTuple
 
 from postgres_node import with_search_path
 from waiting import until
 
 from effactor._internal.arguments import import_optional
 from effactor_interpreters.storage.postgres.database import PostgresDatabase
-from effactor_interpreters.storage.transactions import execute
+from effactor_interpreters.storage.transactions import Transaction, execute
 from effactor_interpreters.storage.user_connections import OfAsyncpg
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator, Awaitable, Callable
-
-    from effactor_interpreters.storage.transactions import Transaction
-
-A = TypeVar("A")
 
 asyncpg = import_optional("these tests", "asyncpg", "asyncpg", "postgres")
 
@@ -35,7 +27,7 @@ class Tables(NamedTuple):
     url: str
     database: PostgresDatabase
 
-    async def write(self, transaction: Transaction[A]) -> A:
+    async def write[A](self, transaction: Transaction[A]) -> A:
         """Commit a transaction."""
         return await self.database.write(lambda: transaction)
 
@@ -44,7 +36,7 @@ class Tables(NamedTuple):
         [[value]] = await self.database.read(partial(execute, query))
         return value
 
-    async def overlap(self, first: Transaction[object], second: Callable[[], Awaitable[A]]) -> A:
+    async def overlap[A](self, first: Transaction[object], second: Callable[[], Awaitable[A]]) -> A:
         """Run *second* before the commit of *first*, until it has ended or waits for that commit.
 
         Returns:
@@ -64,7 +56,7 @@ class Tables(NamedTuple):
             await connection.close()
         return await running
 
-    async def write_during(self, first: Transaction[object], second: Transaction[A]) -> A:
+    async def write_during[A](self, first: Transaction[object], second: Transaction[A]) -> A:
         """Do what `overlap` does, for two transactions."""
         return await self.overlap(first, partial(self.write, second))
 

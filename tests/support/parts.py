@@ -6,8 +6,6 @@ prints the targets of the Makefile that install the servers of those parts. That
 set-up, so this module imports only the standard library.
 """
 
-from __future__ import annotations
-
 import sys
 from functools import cache
 from pathlib import PurePosixPath

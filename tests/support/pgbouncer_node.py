@@ -1,23 +1,17 @@
 """A private PgBouncer on the loopback interface, which `make pgbouncer` installs."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil
 import socket
 import subprocess
+from collections.abc import Generator
 from contextlib import contextmanager
+from pathlib import Path
 from time import monotonic, sleep
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
-from postgres_node import PASSWORD, USER
-
-if TYPE_CHECKING:
-    from collections.abc import Generator
-    from pathlib import Path
-
-    from postgres_node import PostgresNode
+from postgres_node import PASSWORD, USER, PostgresNode
 
 _CONFIGURATION: Final = """
 [databases]

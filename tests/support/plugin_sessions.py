@@ -3,23 +3,19 @@
 The root conftest.py loads it.
 """
 
-from __future__ import annotations
-
 import importlib.metadata
 import os
 import shutil
 import sys
+from collections.abc import Callable
 from functools import cache
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 import pytest
 from sessions import ENVIRONMENT, plugin_options
 
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    Session = Callable[..., pytest.RunResult]
+type Session = Callable[..., pytest.RunResult]
 
 LOST_UPDATE: Final = """
 import pytest

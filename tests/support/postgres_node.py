@@ -7,8 +7,6 @@ It needs only the standard library, because the demo uses it, too:
 runs a command with EFFACTOR_STORE=postgresql://..., and ends the server after it.
 """
 
-from __future__ import annotations
-
 import hashlib
 import hmac
 import os
@@ -19,16 +17,14 @@ import socket
 import subprocess
 import sys
 from base64 import b64encode
+from collections.abc import Generator, Iterable, Sequence
 from contextlib import contextmanager, suppress
 from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from time import monotonic, sleep
-from typing import TYPE_CHECKING, Final
+from typing import Final
 from uuid import uuid4
-
-if TYPE_CHECKING:
-    from collections.abc import Generator, Iterable, Sequence
 
 USER: Final = "tester"
 PASSWORD: Final = "open-sesame"  # noqa: S105 - of a server that lives for one test run

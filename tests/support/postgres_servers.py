@@ -1,16 +1,12 @@
 """The fixtures for Postgres. `make test` leaves out the tests that use them."""
 
-from __future__ import annotations
-
+from collections.abc import Iterator
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 import pytest
 from pgbouncer_node import behind_pgbouncer
 from postgres_node import PostgresNode, new_postgres
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
 
 _DROPPED_TOGETHER: Final = 10  # one call of psql costs more than dropping a database
 

@@ -7,13 +7,12 @@ the entries of the step before them.
 It runs in the simulator, and on real workers. The caller kills and pauses the workers meanwhile.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from contextlib import suppress
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, Any, Final
+from random import Random
+from typing import Any, Final
 from uuid import uuid4
 
 from effactor import (
@@ -29,12 +28,8 @@ from effactor import (
     program,
     virtual,
 )
+from effactor.durable import Durable, ProgressEntry
 from effactor.programs import Again, checkpoint, free_progress, step_attempt, step_progress
-
-if TYPE_CHECKING:
-    from random import Random
-
-    from effactor.durable import Durable, ProgressEntry
 
 WRITERS: Final = ("call", "thread", "retried", "checkpoints", "actor")
 _STAGES_PER_CALL: Final = 2

@@ -1,15 +1,10 @@
 """Assert the warnings that a test provokes, so that they stay out of pytest's summary."""
 
-from __future__ import annotations
-
+from collections.abc import Generator
 from contextlib import AbstractContextManager, contextmanager
-from typing import TYPE_CHECKING
 from unittest import mock
 
 from effactor_interpreters.current_test import collect_remarks
-
-if TYPE_CHECKING:
-    from collections.abc import Generator
 
 
 @contextmanager

@@ -1,18 +1,12 @@
 """Run `pytest --races` in a process of its own, and read its table and its reports."""
 
-from __future__ import annotations
-
 import os
 import re
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 from plugin_sessions import AUTO
 from sessions import ENVIRONMENT, PYTEST, WARM_PYTEST, plugin_options
 from warm_python import WarmPython
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
 
 _WARM_PYTHON = WarmPython("pytest", "effactor_interpreters.testing.races.session")
 

@@ -1,15 +1,10 @@
 """A counter that loses updates, and scenarios with it."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
 
 from effactor import Actor, ActorRef, Do, Message, free_ask, handler, program
 from effactor.errors import AskFailed
-
-if TYPE_CHECKING:
-    from effactor.interpreters import Simulation
+from effactor.interpreters import Simulation
 
 
 @dataclass(frozen=True)

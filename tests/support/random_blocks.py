@@ -9,22 +9,17 @@ a run, and which statements a block interrupts. No fault happens, so the oracle 
 * The log names each blocking line while it blocks, and has no other complaint.
 """
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections import Counter
-from typing import TYPE_CHECKING, Final, NamedTuple, get_args
+from collections.abc import Callable
+from typing import Final, NamedTuple, get_args
 
 from blocking_programs import UNREAD, Block, Errand, Healthy, Place, Verb, Work, in_sequence
+from real_replicas import Cluster, Notes
 from waiting import until
 
 from effactor_interpreters.storage.postgres.driver import STATEMENT_TIMEOUT
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from real_replicas import Cluster, Notes
 
 LEASE: Final = 3.0
 """Seconds. An overloaded machine still lets a thread renew it."""

@@ -8,8 +8,6 @@ runs a command there. The namespace also has its own process ids, so all that th
 started ends with it. `ray stop` is never used: it ends each Ray of the machine.
 """
 
-from __future__ import annotations
-
 import fcntl
 import os
 import shutil
@@ -17,14 +15,12 @@ import socket
 import struct
 import subprocess
 import sys
+from collections.abc import Generator
 from contextlib import contextmanager
 from importlib import import_module
 from tempfile import TemporaryDirectory
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 from unittest.mock import patch
-
-if TYPE_CHECKING:
-    from collections.abc import Generator
 
 INSIDE: Final = "EFFACTOR_TEST_ISOLATED"  # is set in the namespace
 UNSHARE: Final = ("unshare", "--net", "--pid", "--fork", "--kill-child", "--mount-proc")

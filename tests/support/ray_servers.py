@@ -4,17 +4,13 @@ That session is in a namespace (see ray_cluster.py), and runs no other tests. Ea
 leaves them out; its test `test_the_tests_on_ray_pass` starts that session.
 """
 
-from __future__ import annotations
-
 import os
-from typing import TYPE_CHECKING, Any
+from collections.abc import Iterator
+from typing import Any
 
 import hanging
 import pytest
 from ray_cluster import INSIDE, new_cluster
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:

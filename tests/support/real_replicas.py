@@ -1,7 +1,5 @@
 """`Cluster`: replicas of `Durable` as real processes, each behind a network that can fail."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os
@@ -9,10 +7,11 @@ import signal
 import subprocess
 import sys
 from collections import Counter
+from collections.abc import AsyncGenerator, Awaitable, Callable, Generator
 from contextlib import AsyncExitStack, asynccontextmanager, contextmanager, suppress
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Final, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 
 import replica_launcher
 from blocking_programs import BLOCKING
@@ -26,11 +25,6 @@ from tenant_jobs import JOBS
 from effactor.durable import Durable
 from effactor.errors import RunStuck, StoreFailed
 from effactor.interpreters import ActorSystem
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator, Awaitable, Callable, Generator
-
-A = TypeVar("A")
 
 SHORT_LEASE: Final = 1.0
 """Seconds, for a replica that is to lose its lease. On a busy machine it may do so too early."""
@@ -185,7 +179,7 @@ async def new_cluster(launcher: Launcher, url: str, folder: Path) -> AsyncGenera
         raise
 
 
-async def retrying(action: Callable[[], Awaitable[A]]) -> A:
+async def retrying[A](action: Callable[[], Awaitable[A]]) -> A:
     """Repeat a call for as long as the database is away, as a user's client would."""
     async with asyncio.timeout(TIMEOUT):
         while True:

@@ -3,24 +3,20 @@
 The root conftest.py loads the fixtures. `make test` leaves out the tests that use them.
 """
 
-from __future__ import annotations
-
 import math
 import select
 import socket
 import subprocess
 import threading
 import time
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Final, Literal
+from pathlib import Path
+from typing import Final, Literal
 
 import pytest
 from waiting import block_until
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-    from pathlib import Path
 
 
 def free_port() -> int:

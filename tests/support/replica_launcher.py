@@ -4,8 +4,6 @@ It reads the `Settings` of a replica as a line of JSON, and answers with its pid
 input it kills them all. It reaps none before that, so no other process gets one of their pids.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import logging

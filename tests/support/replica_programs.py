@@ -1,7 +1,5 @@
 """What real replicas perform in tests. They write notes into a file, which the test reads."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

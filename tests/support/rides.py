@@ -1,11 +1,10 @@
 """Workflows and service functions that know only `Runs`, for the tests of runs with ids."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 from effactor import (
     Do,
+    Runs,
     fail,
     free_run_child,
     free_start,
@@ -15,9 +14,6 @@ from effactor import (
 )
 from effactor.errors import RunCancelled
 from effactor.programs import Again
-
-if TYPE_CHECKING:
-    from effactor import Runs
 
 
 class NoDriver(Exception):

@@ -2,7 +2,7 @@
 
 from collections import Counter
 from datetime import date, datetime, timedelta
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 from effactor import (
     Do,
@@ -20,8 +20,6 @@ from effactor.coordination import Limit
 from effactor.programs import Again, free_cron, free_progress
 from effactor.schedules import exponential
 from gateway import Charge, NoAnswer, Outcome
-
-A = TypeVar("A")
 
 WEBHOOK_TIMEOUT = timedelta(hours=1)
 RETRY_AFTER = timedelta(days=3)
@@ -102,7 +100,7 @@ def wait_for_outcome(gateway: Gateway, charge: Charge) -> Do[Outcome, NoAnswer]:
             return outcome
 
 
-def answered(request: Program[A]) -> Program[A, NoAnswer]:
+def answered[A](request: Program[A]) -> Program[A, NoAnswer]:
     """Send a request within the gateway's rate, and repeat it until it is answered."""
     return GATEWAY_RATE.with_permit(request.refine(NoAnswer)).retry(UNTIL_ANSWERED)
 

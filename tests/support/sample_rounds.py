@@ -1,15 +1,11 @@
 """Workflows with rounds, for the tests of what an operator sees."""
 
-from __future__ import annotations
-
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from effactor import Do, fail, free_run_child, free_wait_for_signal, program
+from effactor.durable import Durable
 from effactor.errors import Failed
-
-if TYPE_CHECKING:
-    from effactor.durable import Durable
 
 
 @program

@@ -3,16 +3,15 @@
 The runs are real: the simulator performs them up to the present time, and `fill` copies its tables.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import random
 import time
+from collections.abc import Generator
 from contextlib import contextmanager
 from datetime import date
 from functools import cache, partial
-from typing import TYPE_CHECKING, Any, override
+from typing import Any, override
 
 import httpx
 import sample_billing
@@ -25,18 +24,13 @@ from effactor.programs import checkpoint, free_progress
 from effactor_interpreters.durable.interpreter import sql_engine_of
 from effactor_interpreters.storage.schema import table_names
 from effactor_interpreters.storage.sqlite.database import SqliteDatabase, run_transaction
-from effactor_interpreters.storage.transactions import execute, execute_many
+from effactor_interpreters.storage.transactions import Transaction, execute, execute_many
 from gateway import Charge, NoAnswer, Outcome
 from payments import Declined
 from payments import NoAnswer as NoPaymentAnswer
 from payments import Payments as RealPayments
 from purchase import Order, buy
 from seats import Seat
-
-if TYPE_CHECKING:
-    from collections.abc import Generator
-
-    from effactor_interpreters.storage.transactions import Transaction
 
 MINUTE = 60
 DAY = 86_400

@@ -1,7 +1,5 @@
 """Sessions of pytest inside the tests."""
 
-from __future__ import annotations
-
 import sys
 from functools import cache
 from importlib.metadata import entry_points

@@ -1,16 +1,13 @@
 """A shell in a folder of its own: modules are written, the command is called in process."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
+from pathlib import Path
 from textwrap import dedent
 from typing import TYPE_CHECKING
 
 from effactor.cli._main import main
 
 if TYPE_CHECKING:
-    from pathlib import Path
-
     import pytest
 
 

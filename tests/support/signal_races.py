@@ -1,8 +1,6 @@
 """Races of signals, for the tests of all interpreters."""
 
-from __future__ import annotations
-
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from effactor import (
     Do,
@@ -19,7 +17,7 @@ from effactor import (
 )
 from effactor.programs import at_least, first_success, never
 
-Job: TypeAlias = Program[Any, Any] | None
+type Job = Program[Any, Any] | None
 
 
 def named(name: str) -> Program[str]:

@@ -4,8 +4,6 @@ A fresh machine has none of them. We name the few programs that it has, and not 
 new fixture cannot be forgotten.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

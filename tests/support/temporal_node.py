@@ -5,8 +5,6 @@
 runs a command with EFFACTOR_TEMPORAL=HOST:PORT, and ends the server after it.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import shutil
@@ -14,15 +12,13 @@ import signal
 import socket
 import subprocess
 import sys
+from collections.abc import Generator, Mapping
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from tempfile import TemporaryFile
 from time import monotonic, sleep
-from typing import TYPE_CHECKING, Final
+from typing import Final
 from uuid import uuid4
-
-if TYPE_CHECKING:
-    from collections.abc import Generator, Mapping
 
 # Where `make temporal` puts the program, if it is not on PATH.
 _INSTALLED: Final = Path(__file__).parents[2] / ".venv" / "share" / "bin" / "temporal"

@@ -1,7 +1,6 @@
 """The fixture for Temporal. `make test` leaves out the tests that use it."""
 
-from __future__ import annotations
-
+from collections.abc import AsyncIterator, Generator, Iterable, Iterator
 from datetime import timedelta
 from typing import TYPE_CHECKING, Any, Final, override
 from unittest.mock import Mock
@@ -10,8 +9,6 @@ import pytest
 from temporal_node import TemporalNode, new_temporal
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Generator, Iterable, Iterator
-
     from temporalio.client import Client, WorkflowHistory
 
 # One thread and fewer garbage collections save a seventh of the server's processor time.

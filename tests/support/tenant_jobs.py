@@ -7,12 +7,12 @@ cancellation, or after a round that has read nothing.
 It runs in the simulator, and on real workers. The caller kills the workers meanwhile.
 """
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Callable
 from contextlib import suppress
 from itertools import combinations, count, groupby
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from random import Random
+from typing import Any, Final, NamedTuple
 
 import replica_programs
 
@@ -29,14 +29,9 @@ from effactor import (
     program,
     race,
 )
+from effactor.durable import Durable
 from effactor.errors import Failed, RunCancelled, RunStuck
 from effactor.programs import Again, free_random, free_uuid, step_key
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from random import Random
-
-    from effactor.durable import Durable
 
 NAMES: Final = ("edit", "delete")
 SHAPES: Final = ("one", "batch", "fails first", "fails later", "bug", "again", "child", "latest")

@@ -1,7 +1,5 @@
 """Makes the runs of blocking actors independent of the machine's speed, and counts their paths."""
 
-from __future__ import annotations
-
 from collections import Counter
 from concurrent.futures import Future
 from typing import TYPE_CHECKING, Any, Final

@@ -1,7 +1,5 @@
 """With `--durations`, also print the time of each file. The root conftest.py loads this."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 
 import pytest

@@ -1,7 +1,5 @@
 """The commands that run each benchmark in a tiny size: what follows `python -m`."""
 
-from __future__ import annotations
-
 from typing import Final
 
 

@@ -1,7 +1,5 @@
 """`Traced`: the spans of a test. It needs OpenTelemetry's SDK, which the group `core` lacks."""
 
-from __future__ import annotations
-
 from typing import override
 
 from opentelemetry.sdk.resources import Resource

@@ -4,8 +4,6 @@ The files `test_method_messages.py` send both wherever a message is stored or le
 They are in several folders, because each needs the servers of its part of the gate.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from datetime import date

@@ -1,13 +1,12 @@
 """A browser without scripts for the page of runs, mounted in FastAPI; and programs to show."""
 
-from __future__ import annotations
-
 import asyncio
 import html
 import re
+from collections.abc import AsyncGenerator
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, override
+from typing import Any, override
 
 import httpx
 from fastapi import FastAPI
@@ -15,9 +14,6 @@ from fastapi import FastAPI
 from effactor import ActorSystem, Do, free_call, free_wait_for_signal, program
 from effactor.durable import Durable, ui
 from effactor.programs import step_key
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator
 
 OWN_ORIGIN = {"Sec-Fetch-Site": "same-origin"}
 HOSTILE = "a/b?<script>alert(1)</script><img src=//other.example/x>&\"' onfocus=alert(1) #"

@@ -1,16 +1,13 @@
 """Serve the page of runs with the real command, and take pictures of it in Chromium."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
+from collections.abc import Generator
 from contextlib import contextmanager
+from os import PathLike
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from collections.abc import Generator
-    from os import PathLike
-
     from playwright.sync_api import Page
 
 

@@ -1,12 +1,12 @@
 """Runs and actors that need an operator, for the tests of the dashboard."""
 
-from __future__ import annotations
-
+from collections.abc import AsyncGenerator, Iterable
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, field
 from datetime import timedelta
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
+import httpx
 from ui_clients import OWN_ORIGIN, hidden_fields, links, text_of
 from waiting import until
 
@@ -25,11 +25,6 @@ from effactor.durable import Durable
 from effactor.errors import RunStuck
 from effactor_interpreters.durable.interpreter import sql_engine_of
 from effactor_interpreters.storage import actor_queries
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator, Iterable
-
-    import httpx
 
 
 @dataclass

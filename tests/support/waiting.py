@@ -1,15 +1,11 @@
 """Wait for a condition that has no event: by the clock of the event loop, or by the wall clock."""
 
-from __future__ import annotations
-
 import asyncio
 import time
+from collections.abc import Callable
 from contextlib import suppress
 from inspect import isawaitable
-from typing import TYPE_CHECKING, Final
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
+from typing import Final
 
 TIMEOUT: Final = 100.0
 """Seconds after which a test hangs. It leaves room for a busy machine."""

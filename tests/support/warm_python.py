@@ -5,8 +5,6 @@ and ends as any Python does. A test of what gets imported, or of other code than
 needs a new process instead.
 """
 
-from __future__ import annotations
-
 import atexit
 import gc
 import json
@@ -14,13 +12,11 @@ import os
 import runpy
 import subprocess
 import sys
+from collections.abc import Mapping, Sequence
 from importlib import import_module
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import TYPE_CHECKING, Any
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+from typing import Any
 
 
 class WarmPython:

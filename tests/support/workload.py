@@ -1,7 +1,5 @@
 """A durable workflow with each kind of step, whose result says what its actor must have stored."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import random

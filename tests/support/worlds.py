@@ -5,18 +5,17 @@ parameter `system` or `world` runs inside each world. To assert something after 
 down, write a plain test that calls `world.run`.
 """
 
-from __future__ import annotations
-
 import asyncio
 import heapq
 import inspect
 import sys
+from collections.abc import Awaitable, Callable
 from contextlib import ExitStack
 from dataclasses import replace
 from functools import cache, partial, wraps
 from pathlib import Path
-from types import FunctionType, MethodType
-from typing import TYPE_CHECKING, Any, Final, Protocol, TypeVar, cast
+from types import FunctionType, MethodType, ModuleType
+from typing import TYPE_CHECKING, Any, Final, Protocol, cast
 from unittest import mock
 
 import hanging
@@ -24,19 +23,15 @@ import pytest
 from lives import FIRST_ORDER, FURTHER_ORDERS
 
 from effactor import ActorRef, ActorSystem
+from effactor._internal.lazy_annotations import signature
 from effactor.actors._spawn_options import DEFAULT, Props
-from effactor.interpreters import simulate
+from effactor.interpreters import Simulation, simulate
 from effactor_interpreters.runtime.actors import spawning
 from effactor_interpreters.runtime.state.system import System
 from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
-    from types import ModuleType
-
     from _pytest.mark import ParameterSet
-
-    from effactor.interpreters import Simulation
 
 
 _LOOK: Final = 1e-6
@@ -83,15 +78,12 @@ class FakeClockLoop(asyncio.SelectorEventLoop):
         base._run_once()
 
 
-A = TypeVar("A")
-
-
 class World(Protocol):
     """Where a test of semantics runs."""
 
     name: str
 
-    def run(self, body: Callable[[ActorSystem], Awaitable[A]]) -> A:
+    def run[A](self, body: Callable[[ActorSystem], Awaitable[A]]) -> A:
         """Await `body(system)`."""
         ...
 
@@ -101,7 +93,7 @@ class Live:
 
     name = "live"
 
-    def run(self, body: Callable[[ActorSystem], Awaitable[A]]) -> A:
+    def run[A](self, body: Callable[[ActorSystem], Awaitable[A]]) -> A:
         async def main() -> A:
             async with ActorSystem("sim") as system:
                 return await body(system)
@@ -115,7 +107,7 @@ class LiveQueued(Live):
 
     name = "queued"
 
-    def run(self, body: Callable[[ActorSystem], Awaitable[A]]) -> A:
+    def run[A](self, body: Callable[[ActorSystem], Awaitable[A]]) -> A:
         async def queued(system: ActorSystem) -> A:
             system_of(system).time_slice.disable()
             return await body(system)
@@ -128,7 +120,7 @@ class LiveInTasks(Live):
 
     name = "tasks"
 
-    def run(self, body: Callable[[ActorSystem], Awaitable[A]]) -> A:
+    def run[A](self, body: Callable[[ActorSystem], Awaitable[A]]) -> A:
         async def in_tasks(system: ActorSystem) -> A:
             system_of(system).cells_are_tasks = False
             system_of(system).time_slice.disable()
@@ -144,7 +136,7 @@ class Simulated:
         self.name = f"simulated-{seed}"
         self._seed = seed
 
-    def run(self, body: Callable[[ActorSystem], Awaitable[A]]) -> A:
+    def run[A](self, body: Callable[[ActorSystem], Awaitable[A]]) -> A:
         async def scenario(sim: Simulation) -> A:
             sim.allow(BaseException)  # live, what actors raise on a tell fails no test either
             return await body(sim.system)
@@ -173,7 +165,7 @@ class Placed(Simulated):
         super().__init__(0)
         self.name = "simulated-placed"
 
-    def run(self, body: Callable[[ActorSystem], Awaitable[A]]) -> A:
+    def run[A](self, body: Callable[[ActorSystem], Awaitable[A]]) -> A:
         from effactor_interpreters.hosts import pickling
 
         create = spawning.create
@@ -274,7 +266,7 @@ def order_seeds(request: pytest.FixtureRequest) -> tuple[int, ...]:
 
 def _in_a_world(test: Callable[..., Awaitable[None]]) -> Callable[..., None]:
     """Make a plain test with the fixture `world` of an async one."""
-    wanted = inspect.signature(test).parameters
+    wanted = signature(test).parameters
 
     @wraps(test)
     def run(world: World, **fixtures: object) -> None:
@@ -298,7 +290,7 @@ def pytest_pycollect_makeitem(collector: pytest.Module, name: str, obj: object) 
     if not (
         name.startswith("test_")
         and inspect.iscoroutinefunction(obj)
-        and {"system", "world"} & set(inspect.signature(obj).parameters)
+        and {"system", "world"} & set(signature(obj).parameters)
         and collector.path.is_relative_to(Path(__file__).parents[1])
     ):
         return None

@@ -1,7 +1,5 @@
 """The values with which the tests damage a column of a row."""
 
-from __future__ import annotations
-
 from typing import Final
 
 FORGED_JSON: Final = (

@@ -1,7 +1,5 @@
 """A failure is printed before its report only if the analysis is slow, or is interrupted."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 from contextlib import nullcontext, suppress

@@ -1,7 +1,5 @@
 """Async tests that know nothing of effactor, in many schedules: fixtures, other plugins."""
 
-from __future__ import annotations
-
 import re
 from typing import TYPE_CHECKING
 

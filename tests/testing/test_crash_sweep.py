@@ -1,15 +1,14 @@
 """`crash_sweep` passes what is correct, finds the planted faults, and explains them."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 import subprocess
 import sys
 import time
+from collections.abc import Callable
 from contextvars import ContextVar
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, override
+from typing import Any, override
 from uuid import uuid4
 
 import pytest
@@ -42,14 +41,10 @@ from effactor.programs import Again, FailedWith, checkpoint, step_key
 from effactor.schedules import recurs
 from effactor.testing import crash_sweep
 from effactor_interpreters.durable.performing.performer import Performer
+from effactor_interpreters.durable.records.steps import DurableStep
 from effactor_interpreters.testing.crash_sweep.execution import Execution
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor_interpreters.durable.records.steps import DurableStep
-    from effactor_interpreters.testing.crash_sweep.points import PassedPoint
-    from effactor_interpreters.testing.crash_sweep.trials import RunMoment
+from effactor_interpreters.testing.crash_sweep.points import PassedPoint
+from effactor_interpreters.testing.crash_sweep.trials import RunMoment
 
 LEDGER = virtual(Ledger, "ada")
 

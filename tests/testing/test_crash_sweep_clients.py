@@ -1,11 +1,10 @@
 """The sweep of a client with several runs, also across a deployment."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 import time
-from typing import TYPE_CHECKING, Any
+from collections.abc import Awaitable, Callable
+from typing import Any
 
 import pytest
 
@@ -13,6 +12,7 @@ from effactor import (
     Actor,
     AskFailed,
     Do,
+    Program,
     Succeeded,
     free_ask,
     free_call,
@@ -30,11 +30,6 @@ from effactor.errors import BadToken, RunStuck
 from effactor.interpreters import SimulationFailure, Verdict
 from effactor.programs import Again, step_key
 from effactor.testing import crash_sweep
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
-
-    from effactor import Program
 
 pytestmark = pytest.mark.search
 

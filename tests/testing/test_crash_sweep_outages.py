@@ -1,11 +1,9 @@
 """The sweep lets the steps of a cleanup fail, and resumes the run that is stuck there."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
@@ -28,21 +26,19 @@ from effactor import (
     program,
     virtual,
 )
+from effactor.durable import Durable
 from effactor.errors import BadToken, RunStuck
 from effactor.programs import step_attempt, step_key
 from effactor.schedules import spaced
 from effactor.testing import crash_sweep
+from effactor_interpreters.durable.machine.held_exceptions import RunRaised
 from effactor_interpreters.durable.machine.uncaught import RunErrorGuard
 from effactor_interpreters.fibers import frames
+from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.fibers.outcomes import INTERRUPT
 from effactor_interpreters.testing.crash_sweep.history import TrialHistory
 from effactor_interpreters.testing.crash_sweep.outages import MAX_ATTEMPTS
 from effactor_interpreters.testing.crash_sweep.trials import AFTER, PlannedCrash, RunMoment, Trial
-
-if TYPE_CHECKING:
-    from effactor.durable import Durable
-    from effactor_interpreters.durable.machine.held_exceptions import RunRaised
-    from effactor_interpreters.fibers.fiber import Fiber
 
 pytestmark = pytest.mark.search
 

@@ -1,14 +1,13 @@
 """Bugs that cost money. The sweep finds each, its token replays it, and its mended twin passes."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 import time
 import zlib
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from datetime import UTC, date, datetime
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 from uuid import uuid4
 
 import pytest
@@ -38,9 +37,6 @@ from effactor.interpreters import Verdict
 from effactor.programs import step_attempt, step_key
 from effactor.schedules import recurs
 from effactor.testing import crash_sweep
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 pytestmark = pytest.mark.search
 

@@ -1,23 +1,19 @@
 """The sweep loses the answers of retried steps, and answers `fail` to an exception."""
 
-from __future__ import annotations
-
 import asyncio
 import sys
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from lives import as_main
 
 from effactor import Do, Program, Succeeded, free_call, free_run_child, free_thread, program
+from effactor.durable import Durable
 from effactor.errors import RunStuck
 from effactor.programs import step_attempt, step_key
 from effactor.schedules import recurs
 from effactor.testing import crash_sweep
 from effactor_interpreters.runtime.threads.thread_calls import ThreadCalls
-
-if TYPE_CHECKING:
-    from effactor.durable import Durable
 
 charges: set[str] = set()
 

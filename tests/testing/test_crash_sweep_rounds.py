@@ -1,7 +1,5 @@
 """The sweep of a client whose signals begin rounds."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

@@ -1,13 +1,12 @@
 """What the sweep does with signals, cancellations and upgrades, and what its verdict says."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import sys
+from collections.abc import Callable
 from dataclasses import dataclass
 from datetime import datetime
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
@@ -27,9 +26,6 @@ from effactor.errors import BadToken, RunStuck
 from effactor.programs import Again, Interrupted, free_patched
 from effactor.testing import crash_sweep
 from effactor_interpreters.testing.crash_sweep.execution import Execution
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 NO_CRASH = "crash-0-down-0-seed-0"
 

@@ -1,15 +1,15 @@
 """`q` in the debugger ends all runs at once, wherever the breakpoint is."""
 
-from __future__ import annotations
-
 import asyncio
 import pdb  # noqa: T100
 import subprocess
 import sys
 from bdb import BdbQuit
+from collections.abc import Iterator
 from contextlib import suppress
 from io import StringIO
-from typing import TYPE_CHECKING, override
+from pathlib import Path
+from typing import override
 
 import pytest
 from hypothesis import given
@@ -19,10 +19,6 @@ from effactor import Actor, Do, free_call, free_sleep, free_tell, program
 from effactor.interpreters import Simulation, explore
 from effactor.testing import World, crash_sweep, worlds
 from effactor_interpreters.simulation.sandbox.threads.scheduler import current_threads
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from pathlib import Path
 
 
 class User:

@@ -1,7 +1,5 @@
 """pytest notices a failed result, a world or a mark that a test has not used."""
 
-from __future__ import annotations
-
 import re
 from typing import TYPE_CHECKING
 

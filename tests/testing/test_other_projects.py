@@ -3,19 +3,14 @@
 .ci/old_pytest.py tries real old releases of pytest.
 """
 
-from __future__ import annotations
-
 import sqlite3
-from typing import TYPE_CHECKING
+from collections.abc import Callable
 
 import pluggy
 import pytest
 from sessions import ENVIRONMENT, MODULE
 
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    Run = Callable[..., pytest.RunResult]
+type Run = Callable[..., pytest.RunResult]
 
 OURS = ("-p", MODULE)
 OWN_RACES = """

@@ -1,7 +1,5 @@
 """The plugin for pytest, in sessions of its own: what it runs, says, keeps and refuses."""
 
-from __future__ import annotations
-
 import tomllib
 from importlib import import_module
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Long tests say how far they have come."""
 
-from __future__ import annotations
-
 import sys
 
 import pytest

@@ -1,15 +1,10 @@
 """Files of tokens: what is written is read again, and nobody's lines are lost."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
 from effactor_interpreters.testing.regressions import SavedToken, change, file_of, saved_tokens
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 
 @pytest.fixture

@@ -1,13 +1,12 @@
 """Real servers in the plugin: the mark, the configuration, the fixtures, and their errors."""
 
-from __future__ import annotations
-
 from contextlib import ExitStack, suppress
 from typing import TYPE_CHECKING
 
 import pytest
 import redis.asyncio
 from plugin_sessions import AUTO, command_of
+from redis_servers import RedisServer
 
 from effactor_interpreters.simulation.choices.servers import real_servers
 from effactor_interpreters.simulation.servers.redis import RedisWatcher
@@ -18,7 +17,6 @@ with suppress(ImportError):  # the environment of `make test-core` does not have
 
 if TYPE_CHECKING:
     from plugin_sessions import Session
-    from redis_servers import RedisServer
 
 # The inner sessions forget what they have imported; these are to stay the same modules.
 assert explore_marker

@@ -1,7 +1,5 @@
 """What a green session means: shared fixtures, and time limits."""
 
-from __future__ import annotations
-
 import re
 from typing import TYPE_CHECKING
 

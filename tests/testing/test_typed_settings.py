@@ -1,7 +1,5 @@
 """The plugin reads its settings as people type them: numbers of TOML, and lines with comments."""
 
-from __future__ import annotations
-
 import pytest
 
 from effactor_interpreters.testing.options import ini_settings

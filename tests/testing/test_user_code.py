@@ -1,12 +1,11 @@
 """Which installed files count as the user's code."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import sys
+from collections.abc import Callable
+from pathlib import Path
 from types import ModuleType, SimpleNamespace
-from typing import TYPE_CHECKING
 from unittest import mock
 from uuid import uuid4
 
@@ -17,11 +16,7 @@ from effactor._internal.applications import add_application
 from effactor_interpreters.fibers.diagnosis.user_code import add_if_web_application, is_user_file
 from effactor_interpreters.simulation.internals.patches import needs_stable_set
 
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from pathlib import Path
-
-    Define = Callable[..., None]
+type Define = Callable[..., None]
 
 
 @pytest.fixture

@@ -1,7 +1,5 @@
 """The warnings of each kind of run reach pytest's summary, although the test passes."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 import pytest

@@ -1,9 +1,8 @@
 """Worlds for Hypothesis: data and schedule are searched, shrunk and reproduced together."""
 
-from __future__ import annotations
-
 import re
-from typing import TYPE_CHECKING, Any
+from contextlib import AbstractContextManager
+from typing import Any
 
 import pytest
 from hypothesis import (
@@ -28,9 +27,6 @@ from effactor.interpreters import Simulation, replay
 from effactor.testing import World, worlds
 from effactor_interpreters.simulation.sandbox.guard import guarded
 from effactor_interpreters.testing import hypothesis_worlds
-
-if TYPE_CHECKING:
-    from contextlib import AbstractContextManager
 
 QUICK = settings(
     database=None,

@@ -1,7 +1,5 @@
 """The campaign runs each benchmark, and the command tells of one that is broken."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """A live test that hangs fails soon, says where it waits, and holds up no other test."""
 
-from __future__ import annotations
-
 import hanging
 import pytest
 

@@ -1,7 +1,5 @@
 """Each test runs where its kind says. A wrong rule would shrink the gate, and keep it green."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

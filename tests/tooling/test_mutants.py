@@ -1,7 +1,5 @@
 """`make mutants` gives the right verdict, also where tests share caches and fixtures."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 import sys

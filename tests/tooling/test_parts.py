@@ -1,7 +1,5 @@
 """The parts of the gate are together the whole gate. A test that is in none would never fail."""
 
-from __future__ import annotations
-
 import os
 import re
 import shlex
@@ -9,17 +7,15 @@ import shutil
 import subprocess
 import sys
 from collections import Counter
+from collections.abc import Callable
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 import pytest
 from chosen_parts import parts_needed_by
 from kinds import NEED_LIBRARIES
 from parts import GATE, NEEDED_BY, PARTS
 from ruamel.yaml import YAML
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 ROOT: Final = Path(__file__).parents[2]
 ALL_PARTS: Final = sorted(GATE)

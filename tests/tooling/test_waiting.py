@@ -1,7 +1,5 @@
 """A wait whose condition never holds fails its test."""
 
-from __future__ import annotations
-
 import pytest
 from waiting import block_until, eventually, until
 from worlds import World, in_one_world

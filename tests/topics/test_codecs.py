@@ -1,10 +1,9 @@
 """Codecs: what travels arrives as it was, what cannot is named, and strange data do no harm."""
 
-from __future__ import annotations
-
 import pickle
 import re
 import sys
+from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass, field, make_dataclass
 from datetime import UTC, date, datetime, time, timedelta
@@ -13,7 +12,7 @@ from enum import Enum
 from pathlib import Path
 from threading import Lock
 from types import GenericAlias
-from typing import TYPE_CHECKING, Any, Generic, NamedTuple, TypeVar
+from typing import Any, Generic, NamedTuple, TypeVar
 from uuid import UUID
 
 import attrs
@@ -27,9 +26,6 @@ from effactor import ActorRef
 from effactor._internal.canonical import canonical
 from effactor.errors import Undecodable, Unencodable
 from effactor.topics import Codec, Encoded
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 T = TypeVar("T")
 

@@ -1,17 +1,12 @@
 """The rules of consumer groups, with members that leave, pause and handle messages twice."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, precondition, rule
 
-from effactor.topics._consumer_group import ConsumerGroup
-
-if TYPE_CHECKING:
-    from effactor.topics._consumer_group import Assigned
+from effactor.topics._consumer_group import Assigned, ConsumerGroup
 
 LEASE = 10.0
 numbers = st.integers(0, 5)

@@ -1,15 +1,15 @@
 """What is wrong with a topic or subscription is refused where it is written."""
 
-from __future__ import annotations
-
 import asyncio
 import re
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
+from worlds import World
 
 from effactor import Actor, ActorRef, ActorSystem, handler
 from effactor.brokers import MemoryBroker
@@ -24,11 +24,6 @@ from effactor.topics import (
     route,
     topic,
 )
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
-
-    from worlds import World
 
 
 @dataclass(frozen=True)

@@ -1,12 +1,11 @@
 """Records of other programs have no name of a type, and may have headers."""
 
-from __future__ import annotations
-
 import asyncio
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
+from worlds import World
 
 from effactor import Actor, ActorSystem
 from effactor.brokers import MemoryBroker
@@ -14,9 +13,6 @@ from effactor.errors import Undecodable
 from effactor.stream_agents import App, StreamT
 from effactor.topics import Encoded, Subscription, topic
 from effactor.topics._broker import Batch
-
-if TYPE_CHECKING:
-    from worlds import World
 
 
 @dataclass

@@ -1,18 +1,11 @@
 """Lanes share one member of a consumer group."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
-from worlds import in_one_world
+from worlds import World, in_one_world
 
 from effactor.topics import Subscription, topic
 from effactor.topics._broker import Batch, Member, Output
 from effactor_interpreters.brokers.memory import MemoryBackend
 from effactor_interpreters.runtime.topics.lanes import Lanes
-
-if TYPE_CHECKING:
-    from worlds import World
 
 numbers = topic("numbers", int)
 

@@ -1,7 +1,5 @@
 """A member of a consumer group renews the lease of the latest batch that it holds."""
 
-from __future__ import annotations
-
 from unittest.mock import Mock
 
 from effactor_interpreters.runtime.topics.group_leases import LeaseRenewals

@@ -1,6 +1,6 @@
 """The JSON of unions, and of other types that msgspec lacks, is one for other programs, too."""
 
-from __future__ import annotations
+from __future__ import annotations  # noqa: TID251 - these tests cover users who write it
 
 import json
 from contextlib import suppress
@@ -192,7 +192,7 @@ class Pair(NamedTuple):
 
 
 Payments = pydantic.RootModel[list[Cash | Voucher]]
-Method = TypeAliasType("Method", Cash | Voucher)
+Method = TypeAliasType("Method", Cash | Voucher)  # noqa: UP040
 
 
 @pytest.mark.parametrize(

@@ -1,18 +1,18 @@
 """Publishing to actors and loops that have subscribed, live and simulated."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Iterable
 from dataclasses import dataclass
 from functools import partial
 from itertools import chain
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
-from worlds import in_one_world
+from worlds import World, in_one_world
 
 from effactor import (
     Actor,
+    ActorRef,
     ActorSystem,
     Do,
     FailedWith,
@@ -29,6 +29,7 @@ from effactor.errors import ActorStopped, HandlerFailed, MessageDropped
 from effactor.topics import (
     Prefix,
     Subscription,
+    Topic,
     free_publish,
     free_publish_gather,
     free_subscribe,
@@ -38,14 +39,6 @@ from effactor.topics import (
 from effactor_interpreters.runtime.system.actor_system import system_of
 from effactor_interpreters.runtime.topics import subscriptions
 from effactor_interpreters.runtime.topics.system_topics import topics_of
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-
-    from worlds import World
-
-    from effactor import ActorRef
-    from effactor.topics import Topic
 
 
 @dataclass(frozen=True)

@@ -1,12 +1,11 @@
 """One rule says which values can leave the process: docs/storage/values.md."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import math
 import types
 from collections import Counter, OrderedDict, defaultdict, deque
+from collections.abc import AsyncIterator, Awaitable, Callable
 from dataclasses import dataclass, make_dataclass
 from datetime import UTC, date, datetime, time, timedelta
 from decimal import Decimal
@@ -14,7 +13,7 @@ from enum import Enum, Flag
 from fractions import Fraction
 from ipaddress import IPv4Address
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Generic, Literal, NamedTuple, TypedDict, TypeVar, override
+from typing import Any, Generic, Literal, NamedTuple, TypedDict, TypeVar, override
 from uuid import UUID
 
 import attrs
@@ -32,10 +31,6 @@ from effactor.interpreters import simulate
 from effactor.redis import RedisMailbox
 from effactor.stream_agents import App, StreamT
 from effactor.topics import Codec, topic
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Awaitable, Callable
-
 
 pytestmark = pytest.mark.process  # asyncpg is not in the dependency group `test`
 

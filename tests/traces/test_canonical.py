@@ -1,7 +1,5 @@
 """`canonical` and `digest`: text and fingerprints that depend on the value alone."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

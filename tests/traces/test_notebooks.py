@@ -1,7 +1,5 @@
 """Values show themselves in notebooks, and in pages that are exported from them."""
 
-from __future__ import annotations
-
 import re
 from typing import Any
 

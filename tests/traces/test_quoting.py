@@ -1,7 +1,5 @@
 """What errors, log lines and reports quote: short, without secrets, whatever a repr does."""
 
-from __future__ import annotations
-
 from collections import Counter, OrderedDict, defaultdict, deque
 from dataclasses import dataclass, field
 from functools import partial

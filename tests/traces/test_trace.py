@@ -1,7 +1,5 @@
 """Traces: a tree of text, a sequence diagram, JSON."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """Type checkers know the arguments, the reply and the failures of an `@actormethod`."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from typing import assert_type
 

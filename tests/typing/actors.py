@@ -1,7 +1,5 @@
 """Handlers: a reply of another type than the message declares is an error."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any, Generic, TypeVar, assert_type, override

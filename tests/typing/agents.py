@@ -1,7 +1,5 @@
 """What type checkers know of agents, their tasks and their runs."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Sequence
 from typing import Any, assert_type, override
 

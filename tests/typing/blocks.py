@@ -1,7 +1,5 @@
 """Do-blocks: what `yield from` answers, and what a block must declare."""
 
-from __future__ import annotations
-
 from typing import assert_type
 
 from returns.result import Result

@@ -1,7 +1,5 @@
 """Operations on the outside world, and `await` on a program."""
 
-from __future__ import annotations
-
 from datetime import datetime
 from typing import Any, Literal, assert_type
 from uuid import UUID

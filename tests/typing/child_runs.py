@@ -1,7 +1,5 @@
 """Child runs, limits and schedules: a child keeps its types, without `Again`."""
 
-from __future__ import annotations
-
 from datetime import datetime, timedelta
 from typing import Any, Never, assert_type
 

@@ -1,7 +1,5 @@
 """Overlapping handlers, pools and other threads."""
 
-from __future__ import annotations
-
 from concurrent.futures import Future
 from typing import assert_type
 

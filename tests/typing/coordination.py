@@ -1,7 +1,5 @@
 """Coordination: what a queue holds and a deferred answers is in their types."""
 
-from __future__ import annotations
-
 from typing import Never, assert_type
 
 from rows import Sql

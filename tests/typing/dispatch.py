@@ -1,7 +1,5 @@
 """Guards, priorities and streams of handlers."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncGenerator, AsyncIterator
 from dataclasses import dataclass
 from typing import Annotated, assert_type

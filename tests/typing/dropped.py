@@ -1,7 +1,5 @@
 """Programs that are made and dropped; only mypy can tell, with `unused-awaitable`."""
 
-from __future__ import annotations
-
 from vocabulary import Inc, counter
 
 from effactor import Do, free_tell, program, pure

@@ -1,7 +1,5 @@
 """`handlers=` takes what `handle` returns, whatever its effects and failures, or a dict."""
 
-from __future__ import annotations
-
 from typing import Never, assert_type
 
 from effactor import ActorSystem, Do, Effect, Program, fail, handle, on, perform, program

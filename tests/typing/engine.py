@@ -1,7 +1,5 @@
 """What type checkers know of the engine's agents, and of agents that respond to messages."""
 
-from __future__ import annotations
-
 from typing import Any, assert_type
 
 from effactor.compat.autogen import (

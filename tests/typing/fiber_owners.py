@@ -1,7 +1,5 @@
 """Type checkers hold an interpreter to the protocols `FiberOwner` and `World`."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

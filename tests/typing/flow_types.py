@@ -1,7 +1,5 @@
 """Flows know their input and output, however they are combined."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any, assert_type
 

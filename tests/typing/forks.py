@@ -1,7 +1,5 @@
 """Forks: to start one cannot fail; its failure is the joiner's, its effects the starter's."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Never, assert_type
 

@@ -1,7 +1,5 @@
 """Streams know the type of their items, their failures, and the effects that they need."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from dataclasses import dataclass
 from typing import Never, assert_type

@@ -1,7 +1,5 @@
 """Watching, and shutting down."""
 
-from __future__ import annotations
-
 from typing import Any, Never, assert_type
 
 from vocabulary import Counter, Get, Inc, counter

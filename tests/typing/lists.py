@@ -1,7 +1,5 @@
 """Lists of programs, and of the functions that make them."""
 
-from __future__ import annotations
-
 from typing import assert_type
 
 from vocabulary import Declined, NoStock

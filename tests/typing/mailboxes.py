@@ -1,7 +1,5 @@
 """Messages that are set aside, and messages that are told later."""
 
-from __future__ import annotations
-
 from typing import Any, Never, assert_type
 
 from vocabulary import Counter, Foreign, Get, Inc, counter

@@ -1,7 +1,5 @@
 """Messages of every kind: dataclass, attrs, pydantic, NamedTuple, plain classes, builtins."""
 
-from __future__ import annotations
-
 from typing import Any, Generic, NamedTuple, TypeVar, assert_type
 
 import attrs

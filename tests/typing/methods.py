@@ -1,7 +1,5 @@
 """The methods of programs, `catch`, and `Exit` by `match`."""
 
-from __future__ import annotations
-
 from typing import Never, assert_never, assert_type
 
 from returns.converters import result_to_maybe

@@ -1,7 +1,5 @@
 """Middleware, mailboxes, options and stop policies."""
 
-from __future__ import annotations
-
 from typing import Any, assert_type, override
 
 from vocabulary import Counter, Get, Inc, counter

@@ -1,7 +1,5 @@
 """Asks, timers and states: the context of handlers that are no programs."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Any, assert_type, override
 

@@ -1,7 +1,5 @@
 """`@atomic` keeps the parameters and the result, and `DurableClient.run` that of its program."""
 
-from __future__ import annotations
-
 from typing import assert_type
 
 from effactor import Do, Program, program

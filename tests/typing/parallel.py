@@ -1,7 +1,5 @@
 """Several at once and time limits: exact answers, failures and effects of the whole."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Never, assert_type
 

@@ -1,7 +1,5 @@
 """Refs: what they receive, what they reply, and which ref is usable as which."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable
 from dataclasses import dataclass
 from typing import Any, assert_type

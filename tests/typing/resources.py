@@ -1,7 +1,5 @@
 """Resources: a finalizer may fail, and only its effects become part of the whole's type."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Never, assert_type
 

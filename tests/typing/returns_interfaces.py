@@ -5,8 +5,6 @@ unknown to pyright: where there is no plugin, write methods. docs/workflows/retu
 says what the plugin knows.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any, Never, assert_type
 

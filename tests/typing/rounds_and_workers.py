@@ -1,7 +1,5 @@
 """`start=` takes the call of any workflow, and `only=` takes functions."""
 
-from __future__ import annotations
-
 from datetime import datetime
 from typing import assert_type
 

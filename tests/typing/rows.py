@@ -1,7 +1,5 @@
 """Effects: a handled one leaves the type; one that is left is an error where it runs."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Never, assert_type
 

@@ -1,7 +1,5 @@
 """Type checkers know the message of a run's inbox, at the sender and at the receiver."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import assert_type
 

@@ -1,7 +1,5 @@
 """`Durable` and `system.runs` are both `Runs`, which knows the result of `run`."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Never, assert_type
 

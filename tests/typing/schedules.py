@@ -1,7 +1,5 @@
 """Schedules: what they can look at must be what a program fails with, or answers."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Never, assert_type
 

@@ -1,7 +1,5 @@
 """Services: the type says which are needed; one that is missing is an error where it runs."""
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from dataclasses import dataclass
 from typing import Generic, Never, Protocol, TypeVar, assert_type, override

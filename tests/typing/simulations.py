@@ -1,7 +1,5 @@
 """What a simulation answers: the scenario's own type, in whichever way it is written."""
 
-from __future__ import annotations
-
 import math
 from functools import partial
 from typing import Any, assert_type

@@ -1,7 +1,5 @@
 """Streams of replies have the items' type; events have their own."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Any, assert_type
 

@@ -1,7 +1,5 @@
 """Joins return pairs of the streams' items; tables have values of their default's type."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterable
 from datetime import datetime
 from typing import Any, assert_type

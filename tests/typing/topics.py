@@ -1,7 +1,5 @@
 """What type checkers know of topics, their messages and their subscribers."""
 
-from __future__ import annotations
-
 from typing import Any, assert_type
 
 from effactor import Actor, ActorRef, ActorSystem, Program, handler

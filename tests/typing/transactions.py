@@ -1,7 +1,5 @@
 """`@transaction` keeps the parameters after the session, and the result."""
 
-from __future__ import annotations
-
 from typing import assert_type
 
 from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker

@@ -1,7 +1,5 @@
 """The messages, failures and actors that the typing tests speak of."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Generic, TypeVar
 

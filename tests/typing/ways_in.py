@@ -1,7 +1,5 @@
 """What is known of replies where actors are reached by class, ref or path."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Any, assert_type
 

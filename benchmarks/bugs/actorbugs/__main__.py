@@ -1,7 +1,5 @@
 """Count the schedules until each strategy finds each bug: `python -m benchmarks.bugs.actorbugs`."""
 
-from __future__ import annotations
-
 import argparse
 import sys
 

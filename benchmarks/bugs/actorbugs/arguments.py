@@ -1,7 +1,5 @@
 """What the commands of the benchmark are told in the same words."""
 
-from __future__ import annotations
-
 import argparse
 
 from benchmarks.bugs.actorbugs.bug import Bug

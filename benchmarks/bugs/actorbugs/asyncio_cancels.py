@@ -1,7 +1,5 @@
 """Plain asyncio code: a cancel or a timeout comes at a moment that nobody thought of."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from contextlib import suppress

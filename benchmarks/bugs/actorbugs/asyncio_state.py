@@ -1,7 +1,5 @@
 """Plain asyncio code: while a task waits, another changes what it relies on."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 

@@ -1,7 +1,5 @@
 """Plain asyncio code: a task waits for what has been, for what another took, or for a lock."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import suppress
 from typing import override

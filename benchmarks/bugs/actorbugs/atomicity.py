@@ -1,7 +1,5 @@
 """Two steps that should be one: somebody else comes in between."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from functools import partial
 from typing import Any

@@ -1,7 +1,5 @@
 """What a program of the benchmark is: a bug, its fixed twin, and what is known about it."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Coroutine
 from dataclasses import dataclass

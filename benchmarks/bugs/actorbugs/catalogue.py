@@ -1,7 +1,5 @@
 """All programs of the benchmark."""
 
-from __future__ import annotations
-
 from benchmarks.bugs.actorbugs import (
     asyncio_cancels,
     asyncio_state,

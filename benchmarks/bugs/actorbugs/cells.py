@@ -1,7 +1,5 @@
 """A memory cell as an actor: what shared variables become when threads are ported to actors."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from effactor import Actor, ActorRef, Message, handler

@@ -1,7 +1,5 @@
 """Two-phase commit, without what makes it safe or live."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from functools import partial
 from typing import Any, override

@@ -1,7 +1,5 @@
 """Other distributed algorithms, each without one of its rules."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from functools import partial
 

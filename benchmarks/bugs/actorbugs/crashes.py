@@ -1,7 +1,5 @@
 """Actors that are restarted after a power cut, with what is on their disk."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from functools import partial
 from typing import Any, override

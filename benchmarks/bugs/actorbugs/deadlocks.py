@@ -1,7 +1,5 @@
 """Programs that wait for each other, or for what never comes."""
 
-from __future__ import annotations
-
 import asyncio
 from dataclasses import dataclass
 from functools import partial

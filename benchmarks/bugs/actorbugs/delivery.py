@@ -1,7 +1,5 @@
 """Messages that a network loses, doubles, or holds up."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from functools import partial
 from typing import Any

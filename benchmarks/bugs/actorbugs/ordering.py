@@ -1,7 +1,5 @@
 """Two messages that come in the order that nobody thought of."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from functools import partial
 

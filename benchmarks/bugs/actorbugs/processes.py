@@ -1,7 +1,5 @@
 """What people take for granted of several processes: that all end well, and know the same."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncGenerator
 from contextlib import asynccontextmanager

@@ -3,8 +3,6 @@
 Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm" (2014).
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from functools import partial
 from typing import Any

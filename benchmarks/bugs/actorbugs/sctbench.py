@@ -4,8 +4,6 @@ Thomson, Donaldson and Betts, "Concurrency Testing Using Controlled Schedulers: 
 Study" (2016). Only the idea of each program is kept.
 """
 
-from __future__ import annotations
-
 from functools import partial
 
 from benchmarks.bugs.actorbugs.bug import Bug

@@ -1,7 +1,5 @@
 """How many schedules a strategy needs until it finds a bug, and how many it runs in a second."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator, Sequence
 from concurrent.futures import ProcessPoolExecutor

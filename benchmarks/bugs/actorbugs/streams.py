@@ -1,16 +1,12 @@
 """What people take for granted of streams: that events come in order, in time, and one by one."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import AsyncIterator
 from datetime import UTC, datetime, timedelta
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from benchmarks.bugs.actorbugs.bug import Bug
 from effactor.stream_agents import App, Record, StreamT, tumbling
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator
 
 # ---------------------------------------------------------------- the last one to come
 

@@ -1,7 +1,5 @@
 """Timers that fire while what they waited for is on its way."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from dataclasses import dataclass

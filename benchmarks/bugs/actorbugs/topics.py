@@ -1,7 +1,5 @@
 """What people take for granted of topics: that messages come once, in one order, and to all."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial

@@ -3,8 +3,6 @@
 For example: `python -m benchmarks.bugs.clusters tuning lone_leader`.
 """
 
-from __future__ import annotations
-
 from benchmarks.bugs.clusters.catalogue import FOR_TUNING, HELD_OUT, MODELS
 from benchmarks.bugs.clusters.figures import TOPIC
 from benchmarks.bugs.heartbeats.__main__ import main

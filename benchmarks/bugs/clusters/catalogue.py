@@ -1,7 +1,5 @@
 """All models of the benchmark. Their `depth` is only a lower bound."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from benchmarks.bugs.clusters import held_out, on_tcp, on_udp, with_actors

@@ -1,7 +1,5 @@
 """Search the models with the default strategy, and make the rows of the table."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from typing import Final

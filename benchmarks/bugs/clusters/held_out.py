@@ -1,7 +1,5 @@
 """Two models that show whether the search generalizes. Do not run them while you tune it."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import closing
 from dataclasses import dataclass, field

@@ -1,18 +1,16 @@
 """The actor that runs a plain asyncio program as a node, and a protocol of words for it."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Coroutine
 from contextlib import closing, suppress
 from functools import partial
-from typing import Final, TypeAlias, override
+from typing import Final, override
 
 from effactor import Actor
 from effactor.interpreters import Simulation
 
-Main: TypeAlias = Callable[[], Coroutine[None, None, None]]
-Words: TypeAlias = list[str]
+type Main = Callable[[], Coroutine[None, None, None]]
+type Words = list[str]
 
 HOST: Final = "127.0.0.1"
 TIMEOUT: Final = 1.5

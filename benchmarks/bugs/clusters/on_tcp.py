@@ -1,7 +1,5 @@
 """Models whose nodes are plain asyncio programs that talk over TCP."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 import time

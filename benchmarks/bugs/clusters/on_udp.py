@@ -1,7 +1,5 @@
 """Models whose nodes are plain asyncio programs that talk over UDP."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from contextlib import closing

@@ -1,7 +1,5 @@
 """Models whose nodes send the messages of actors."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from functools import partial
 from typing import Any

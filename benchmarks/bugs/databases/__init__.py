@@ -5,8 +5,6 @@
 * `figures`: the private servers, and the rows of the table
 """
 
-from __future__ import annotations
-
 from importlib import import_module
 
 from benchmarks.durable import in_a_process

@@ -1,7 +1,5 @@
 """Search a service with real databases for five bugs: `python -m benchmarks.bugs.databases`."""
 
-from __future__ import annotations
-
 import argparse
 import sys
 

@@ -1,7 +1,5 @@
 """The service with its database and its cache, as the fixtures of a test suite would make them."""
 
-from __future__ import annotations
-
 from collections.abc import Generator
 from contextlib import closing, contextmanager
 from typing import Final

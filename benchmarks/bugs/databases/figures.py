@@ -1,7 +1,5 @@
 """Start private servers, and make a row of each figure."""
 
-from __future__ import annotations
-
 import gc
 import math
 from collections.abc import Collection, Iterator, Sequence

@@ -1,7 +1,5 @@
 """The tests of the service. They are plain asyncio, apart from `cancel_anywhere`."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Coroutine
 from dataclasses import dataclass

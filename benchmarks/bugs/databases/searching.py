@@ -3,8 +3,6 @@
 Times are the processor time of this process, without that of the servers, and include `reset`.
 """
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import time

@@ -14,8 +14,6 @@ Rejected:
 * `preemption_bound=None`: it finds no more with asyncpg.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Awaitable, Callable, Coroutine, Sequence

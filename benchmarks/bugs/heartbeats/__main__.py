@@ -3,8 +3,6 @@
 For example: `python -m benchmarks.bugs.heartbeats tuning stale_vote`.
 """
 
-from __future__ import annotations
-
 import argparse
 from dataclasses import replace
 

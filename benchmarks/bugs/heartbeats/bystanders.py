@@ -1,7 +1,5 @@
 """Bugs of `actorbugs`, beside three heartbeats that have nothing to do with them."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from dataclasses import replace

@@ -4,8 +4,6 @@ Their `depth` is only a lower bound. Each tick that overtakes a slow message is 
 these runs have too many orders to prove a least number.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from benchmarks.bugs.heartbeats import bystanders, held_out, with_programs, with_tasks, with_timers

@@ -1,7 +1,5 @@
 """Search the programs with the default strategy, and make the rows of the table."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Sequence
 from dataclasses import replace

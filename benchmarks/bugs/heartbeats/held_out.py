@@ -1,7 +1,5 @@
 """Two models that show whether the search generalizes. Do not run them while you tune it."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Passing tests with 40 to 200 orders, which a search should try about once each."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Final
 

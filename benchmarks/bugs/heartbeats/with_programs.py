@@ -1,7 +1,5 @@
 """Models whose heartbeats are programs that sleep in a loop."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from functools import partial
 

@@ -1,7 +1,5 @@
 """Models whose heartbeats are asyncio tasks that sleep in a loop."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Models whose heartbeats are timers of actors: `context.every`."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from functools import partial
 

@@ -3,8 +3,6 @@
 For example: `python -m benchmarks.bugs.large_tests tasks --seeds 7 8`.
 """
 
-from __future__ import annotations
-
 import argparse
 import sys
 

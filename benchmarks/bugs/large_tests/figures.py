@@ -1,7 +1,5 @@
 """Search the planted tests, and check each report against the known culprits."""
 
-from __future__ import annotations
-
 import re
 import sys
 from collections.abc import Callable, Iterator, Sequence

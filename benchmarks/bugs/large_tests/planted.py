@@ -11,8 +11,6 @@ test as programs, tasks, threads or durable runs.
 # Each role is called in one place, with one argument.
 # ruff: noqa: FBT001
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable, Generator, Sequence
 from dataclasses import dataclass
@@ -45,8 +43,8 @@ class Swap:
     value: str
 
 
-Operation: TypeAlias = Get | Put | Swap
-Values: TypeAlias = dict[str, str]
+Operation: TypeAlias = Get | Put | Swap  # noqa: UP040
+type Values = dict[str, str]
 
 
 def apply(values: Values, operation: Operation) -> str:
@@ -63,8 +61,8 @@ class Request(NamedTuple):
     operation: Operation
 
 
-Steps: TypeAlias = Generator[Request, str]
-Role: TypeAlias = Callable[[bool], Steps]
+type Steps = Generator[Request, str]
+type Role = Callable[[bool], Steps]
 """The requests of a culprit. Its argument says whether the race is fixed."""
 
 

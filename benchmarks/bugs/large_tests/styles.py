@@ -3,12 +3,10 @@
 In each style, the workflow with the index 7 has `order_7` in its name, so that a report shows it.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Awaitable, Callable, Iterable
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from benchmarks.bugs.large_tests.planted import (
     SERVICES,
@@ -24,7 +22,7 @@ from effactor.durable import Durable
 from effactor.errors import AskFailed
 from effactor.interpreters import Simulation
 
-Scenario: TypeAlias = Callable[..., Any]
+type Scenario = Callable[..., Any]
 
 
 class Service(Actor[Operation]):

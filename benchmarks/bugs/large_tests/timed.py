@@ -8,13 +8,11 @@ The bystanders live in the same surroundings, so a test has many timers that do 
 # Each role is called in one place, with one argument.
 # ruff: noqa: FBT001
 
-from __future__ import annotations
-
 import asyncio
 import re
 from collections.abc import Callable, Generator
 from dataclasses import dataclass
-from typing import Any, Final, NamedTuple, TypeAlias, cast
+from typing import Any, Final, NamedTuple, cast
 
 from benchmarks.bugs.large_tests.planted import (
     SERVICES,
@@ -63,7 +61,7 @@ class InBackground(NamedTuple):
     steps: TimedSteps
 
 
-TimedSteps: TypeAlias = Generator[Request | Sleep | InBackground, str]
+type TimedSteps = Generator[Request | Sleep | InBackground, str]
 
 
 # ---------------------------------------------------------------- a late reply and a retry

@@ -3,8 +3,6 @@
 Each release gets an environment of the running Python, in a folder outside of the repository.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

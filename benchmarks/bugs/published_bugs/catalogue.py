@@ -1,7 +1,5 @@
 """The bugs, each with a release that has it and one that has its fix."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Coroutine
 from dataclasses import dataclass, field
 from typing import Any, Final, Literal

@@ -1,7 +1,5 @@
 """What the libraries talk to: small servers on the loopback address, and a database connection."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncGenerator, Awaitable, Callable
 from contextlib import asynccontextmanager, closing, suppress

@@ -4,8 +4,6 @@ The tests were written with the reports at hand, so they use the feature that ha
 its library as an argument: only the process that searches has it installed.
 """
 
-from __future__ import annotations
-
 import asyncio
 import random
 import signal

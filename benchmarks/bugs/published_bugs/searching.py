@@ -4,8 +4,6 @@ The arguments are the tool, the bug, the module of the library, the most schedul
 the number of searches. For each search it prints a line of JSON: the schedules, and the error.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import logging

@@ -1,7 +1,5 @@
 """The orders and the CPU time until each bug of the Raft is found, in all three simulators."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 from collections import defaultdict

@@ -1,7 +1,5 @@
 """The safety properties of figure 3 in Ongaro and Ousterhout's paper on Raft."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from typing import NamedTuple

@@ -4,8 +4,6 @@ The test causes the faults itself, because simloop and detangle do not choose an
 simulators get the same faults, with the same probabilities.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Coroutine
 from functools import partial

@@ -4,8 +4,6 @@ Requests and replies are lines of JSON, on TCP connections that stay open. The l
 its own commands, in place of a client.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Run the test of `scenario` in each simulator."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections.abc import Callable, Coroutine

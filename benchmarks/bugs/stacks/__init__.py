@@ -8,8 +8,6 @@
 * `figures`: the private servers, and the rows of the table
 """
 
-from __future__ import annotations
-
 from importlib import import_module
 
 from benchmarks.measuring import Effort, Row

@@ -1,7 +1,5 @@
 """Search for one double spend in each stack: `python -m benchmarks.bugs.stacks`."""
 
-from __future__ import annotations
-
 import argparse
 import sys
 

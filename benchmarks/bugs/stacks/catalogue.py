@@ -1,7 +1,5 @@
 """The stacks, and what a search must show for each."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from enum import Enum

@@ -3,8 +3,6 @@
 Django has no types, and is imported by name.
 """
 
-from __future__ import annotations
-
 import sys
 from importlib import import_module
 from typing import Any

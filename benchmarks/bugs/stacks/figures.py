@@ -1,7 +1,5 @@
 """Start private servers, and make a row of each figure."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """The searches of effactor in one stack, with its default settings."""
 
-from __future__ import annotations
-
 import re
 import time
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Four races of two threads with psycopg2, in a form that effactor and frontrun can both search."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Generator
 from contextlib import closing, contextmanager, nullcontext

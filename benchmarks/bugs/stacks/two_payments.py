@@ -1,22 +1,20 @@
 """The ways in which a test makes two payments at once. Each returns the function to explore."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable
 from concurrent.futures import ThreadPoolExecutor
 from threading import Thread
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 import httpx
 
-Test: TypeAlias = Callable[[], Any]
+type Test = Callable[[], Any]
 """A function with `def` or `async def`."""
 
-Payment: TypeAlias = Callable[[], bool]
+type Payment = Callable[[], bool]
 """Tells whether it has paid."""
 
-Caller: TypeAlias = Callable[[Payment], Test]
+type Caller = Callable[[Payment], Test]
 
 SYMPTOM: Final = "paid twice"
 

@@ -1,14 +1,12 @@
 """`Wallet`: a balance that is enough for one payment, in the database that a stack uses."""
 
-from __future__ import annotations
-
 import sqlite3
 from contextlib import closing
 from dataclasses import dataclass
 from importlib import import_module
-from typing import Final, Literal, TypeAlias
+from typing import Final, Literal
 
-Database: TypeAlias = Literal["Postgres", "Redis", "SQLite"]
+type Database = Literal["Postgres", "Redis", "SQLite"]
 
 PRICE: Final = 100
 

@@ -1,7 +1,5 @@
 """Search one of the races that frontrun searches too."""
 
-from __future__ import annotations
-
 import time
 from threading import Thread
 

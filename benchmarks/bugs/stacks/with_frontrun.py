@@ -8,8 +8,6 @@ For threads, frontrun must start the process itself:
     frontrun python -m benchmarks.bugs.stacks.with_frontrun URL RACE SCHEDULES bug|fix
 """
 
-from __future__ import annotations
-
 import json
 import sys
 import time

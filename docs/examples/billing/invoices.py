@@ -2,7 +2,6 @@
 
 import os
 from datetime import date, datetime, timedelta
-from typing import TypeVar
 
 from sqlalchemy import select
 from sqlalchemy.ext.asyncio import AsyncSession
@@ -24,8 +23,6 @@ from effactor.schedules import exponential
 from effactor.sqlalchemy import transaction
 from gateway import Charge, Gateway, NoAnswer, Outcome
 from models import Customer, Invoice, sessions
-
-A = TypeVar("A")
 
 # A deployment may change these two durations, also for runs that wait. The demo shortens them.
 WEBHOOK_TIMEOUT = timedelta(seconds=float(os.environ.get("WEBHOOK_TIMEOUT", "3600")))
@@ -113,7 +110,7 @@ def wait_for_outcome(gateway: Gateway, charge: Charge) -> Do[Outcome]:
             return outcome
 
 
-def answered(request: Program[A]) -> Program[A]:
+def answered[A](request: Program[A]) -> Program[A]:
     """Send a request within the gateway's rate, and repeat it until it is answered."""
     return GATEWAY_RATE.with_permit(request).retry(UNTIL_ANSWERED, on=NoAnswer)
 

@@ -1,7 +1,5 @@
 """Scan the bytecode of a function, which exists even where its source is missing."""
 
-from __future__ import annotations
-
 import dis
 from collections.abc import Iterator
 from functools import lru_cache

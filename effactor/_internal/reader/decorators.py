@@ -3,8 +3,6 @@
 We report only what the source shows. A decorator without source is accepted.
 """
 
-from __future__ import annotations
-
 import ast
 import inspect
 from collections.abc import Callable, Iterator, Mapping

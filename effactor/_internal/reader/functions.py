@@ -1,7 +1,5 @@
 """Find the source of a user's function, and the values of the names that it uses."""
 
-from __future__ import annotations
-
 import ast
 import linecache
 import warnings

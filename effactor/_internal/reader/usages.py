@@ -1,7 +1,5 @@
 """Tell from bytecode what a running function is going to do with the result of its current call."""
 
-from __future__ import annotations
-
 import dis
 from bisect import bisect_right
 from functools import lru_cache

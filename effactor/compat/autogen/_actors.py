@@ -1,32 +1,26 @@
 """The actors that run the agents of an engine."""
 
-from __future__ import annotations
-
+from collections.abc import Sequence
 from contextvars import copy_context
 from functools import partial
-from typing import TYPE_CHECKING, ClassVar, Final, override
+from typing import ClassVar, Final, override
 
 from effactor._internal.arguments import Duration
 from effactor.actors._actor import Actor
+from effactor.actors._envelope import Middleware
 from effactor.actors._errors import ActorStopped
 from effactor.actors._handler import handler
+from effactor.actors._ref import ActorRef
 from effactor.actors._spawn_options import props
-from effactor.actors._supervision import AfterIdle, Directive, OneForOneStrategy
+from effactor.actors._supervision import AfterIdle, Directive, OneForOneStrategy, ShutdownMode, When
 from effactor.compat.autogen._agents import Agent
 from effactor.compat.autogen._contexts import CURRENT_AGENT_ID, Delivery
 from effactor.compat.autogen._held_messages import HeldMessages
+from effactor.compat.autogen._ids import AgentId
+from effactor.compat.autogen._instances import AgentInstances
+from effactor.compat.autogen._observer import Observer
 from effactor_interpreters.runtime.interface.keyed_actors import KeyedActors
 from effactor_interpreters.runtime.interface.services import Services
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from effactor.actors._envelope import Middleware
-    from effactor.actors._ref import ActorRef
-    from effactor.actors._supervision import ShutdownMode, When
-    from effactor.compat.autogen._ids import AgentId
-    from effactor.compat.autogen._instances import AgentInstances
-    from effactor.compat.autogen._observer import Observer
 
 
 class Wake:

@@ -1,7 +1,5 @@
 """`Agent`, `RoutedAgent`, and the decorators of its handlers."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Coroutine, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, replace
@@ -14,7 +12,6 @@ from typing import (
     Protocol,
     Self,
     TypedDict,
-    TypeVar,
     Unpack,
     final,
     overload,
@@ -51,8 +48,6 @@ else:
     autogen = lazy_module("effactor.compat.autogen")
 
 Method = Callable[[Any, Any, MessageContext], Coroutine[Any, Any, Any]]
-F = TypeVar("F", bound=Method)
-A = TypeVar("A", bound="type[RoutedAgent]")
 Subscriptions = Iterable[Subscription]
 Match = Callable[[Any, MessageContext], bool]
 
@@ -79,9 +74,9 @@ class HandlerDecorator:
     is_rpc: bool | None
 
     @overload
-    def __call__(self, method: F, /) -> F: ...
+    def __call__[F: Method](self, method: F, /) -> F: ...
     @overload
-    def __call__(
+    def __call__[F: Method](
         self, /, *, strict: bool = True, match: Match | None = None
     ) -> Callable[[F], F]: ...
     def __call__(self, method: Any = None, /, *, strict: bool = True, match: Any = None) -> Any:
@@ -475,7 +470,7 @@ class ClosureAgent(RoutedAgent):
 
 
 @keyword_aliases(topic="topic_type")
-def topic_subscription(topic_type: str) -> Callable[[A], A]:
+def topic_subscription[A: type[RoutedAgent]](topic_type: str) -> Callable[[A], A]:
     """Subscribe the agents of a class to a topic when the class is registered.
 
     Args:
@@ -493,9 +488,9 @@ def topic_subscription(topic_type: str) -> Callable[[A], A]:
 
 
 @overload
-def default_subscription(cls: A) -> A: ...
+def default_subscription[A: type[RoutedAgent]](cls: A) -> A: ...
 @overload
-def default_subscription() -> Callable[[A], A]: ...
+def default_subscription[A: type[RoutedAgent]]() -> Callable[[A], A]: ...
 def default_subscription(cls: Any = None) -> Any:
     """Subscribe the agents of a class to the topic `default` of `DefaultTopicId()`."""
     if cls is None:

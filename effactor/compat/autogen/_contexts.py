@@ -1,13 +1,11 @@
 """The objects passed to handlers, agent builders and middleware: contexts, tokens, deliveries."""
 
-from __future__ import annotations
-
 from asyncio import Future
 from collections.abc import Callable, Generator
 from contextvars import ContextVar
 from dataclasses import dataclass, field
 from functools import wraps
-from typing import TYPE_CHECKING, Any, Final, TypeVar
+from typing import TYPE_CHECKING, Any, Final
 
 import effactor.actors._envelope as envelope
 from effactor._internal.context_managers import contextmanager
@@ -19,11 +17,8 @@ if TYPE_CHECKING:
 else:
     autogen = lazy_module("effactor.compat.autogen")
 
-F = TypeVar("F", bound="Future[Any]")
-C = TypeVar("C", bound="Callable[..., Any]")
 
-
-def keyword_aliases(**spellings: str) -> Callable[[C], C]:
+def keyword_aliases[C: Callable[..., Any]](**spellings: str) -> Callable[[C], C]:
     """Add aliases for the keyword arguments of a function or class.
 
     With `@keyword_aliases(topic="type")`, a caller may write `topic=` instead of `type=`.
@@ -61,7 +56,7 @@ class CancellationToken(envelope.CancellationToken):
         """Call a function when the token is cancelled; the same as `on_cancel`."""
         self.on_cancel(callback)
 
-    def link_future(self, future: F) -> F:
+    def link_future[F: Future[Any]](self, future: F) -> F:
         """Cancel a future or task together with this token.
 
         Returns:
@@ -100,8 +95,8 @@ class MessageContext:
         message_id: The id of the message.
     """
 
-    sender: autogen.AgentId | None
-    topic_id: autogen.MessageChannel | None
+    sender: "autogen.AgentId | None"  # noqa: UP037 - it must load late
+    topic_id: "autogen.MessageChannel | None"  # noqa: UP037 - it must load late
     is_rpc: bool
     cancellation_token: CancellationToken
     message_id: str

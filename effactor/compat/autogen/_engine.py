@@ -1,7 +1,5 @@
 """`LocalAgentEngine`: runs agents as actors, and delivers messages to them by type and key."""
 
-from __future__ import annotations
-
 from asyncio import CancelledError, sleep
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextvars import copy_context
@@ -46,7 +44,7 @@ _CACHED_CHANNELS: Final = 1024
 
 
 A = TypeVar("A", bound=Agent)
-Built: TypeAlias = A | Awaitable[A]
+Built: TypeAlias = A | Awaitable[A]  # noqa: UP040
 
 
 class LocalAgentEngine:
@@ -291,7 +289,7 @@ class LocalAgentEngine:
     # ------------------------------------------------------------ registering and finding agents
 
     @keyword_aliases(agent_builder="agent_factory")
-    async def register_agent_builder(
+    async def register_agent_builder[A: Agent](
         self,
         type: str | AgentType,  # noqa: A002 - the name that AutoGen has for it
         agent_factory: Callable[[], Built[A]] | Callable[[LocalAgentEngine, AgentId], Built[A]],
@@ -354,7 +352,9 @@ class LocalAgentEngine:
     @overload
     async def try_get_underlying_agent_instance(self, id: AgentId) -> Agent: ...
     @overload
-    async def try_get_underlying_agent_instance(self, id: AgentId, type: type[A]) -> A: ...
+    async def try_get_underlying_agent_instance[A: Agent](
+        self, id: AgentId, type: type[A]
+    ) -> A: ...
     async def try_get_underlying_agent_instance(self, id: AgentId, type: Any = Agent) -> Any:  # noqa: A002 - as in AutoGen
         """Return the object of an agent, which is created if it does not exist.
 

@@ -1,17 +1,13 @@
 """`HeldMessages`: the messages of an engine that wait for `start` or `process_next`."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import OrderedDict
+from collections.abc import Callable
 from functools import partial
-from typing import TYPE_CHECKING, Final
+from logging import Logger
+from typing import Final
 
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from logging import Logger
-
-    from effactor.compat.autogen._contexts import CancellationToken
+from effactor.compat.autogen._contexts import CancellationToken
 
 _WARN_AFTER: Final = 5.0
 """How many seconds a message may be held before we log a warning."""

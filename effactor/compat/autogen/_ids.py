@@ -1,10 +1,9 @@
 """Ids of agents and channels, and the subscriptions that connect them."""
 
-from __future__ import annotations
-
 import re
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Final, NamedTuple, Protocol, Self, TypedDict, override
+from typing import Final, NamedTuple, Protocol, Self, TypedDict, override
 
 from effactor._internal.quoting import quoted
 from effactor.compat.autogen._contexts import (
@@ -12,9 +11,6 @@ from effactor.compat.autogen._contexts import (
     AgentInstantiationContext,
     keyword_aliases,
 )
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
 
 _TYPE: Final = re.compile(r"[\w\-.]+")
 _TOPIC: Final = re.compile(r"[\w\-.:=]+")

@@ -1,10 +1,9 @@
 """`AgentInstances`: the builders of an engine's agents, and the agents that they have built."""
 
-from __future__ import annotations
-
 import inspect
 import logging
 import warnings
+from collections.abc import Awaitable, Callable
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from effactor._internal.arguments import did_you_mean
@@ -12,13 +11,11 @@ from effactor._internal.lazy_annotations import signature
 from effactor._internal.quoting import quoted
 from effactor.compat.autogen._agents import Agent
 from effactor.compat.autogen._contexts import AgentInstantiationContext
+from effactor.compat.autogen._ids import AgentId
 from effactor.compat.autogen._observer import EVENTS, AgentConstructionExceptionEvent
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
-
     from effactor.compat.autogen._engine import LocalAgentEngine
-    from effactor.compat.autogen._ids import AgentId
 
 
 class _Builder(NamedTuple):

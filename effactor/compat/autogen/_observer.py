@@ -1,30 +1,25 @@
 """Logs and traces an engine's messages, and collects handler errors that no sender receives."""
 
-from __future__ import annotations
-
 import json
 import logging
-from contextlib import nullcontext
+from collections.abc import Awaitable, Callable, Iterable
+from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass, fields
 from enum import Enum
-from typing import TYPE_CHECKING, Any, Final, Protocol, TypeAlias, TypeVar, cast, override
+from typing import TYPE_CHECKING, Any, Final, Protocol, TypeAlias, cast, override
 
 from effactor._internal.quoting import error_text
+from effactor.compat.autogen._agents import Agent
+from effactor.compat.autogen._contexts import Delivery
 from effactor.compat.autogen._ids import AgentId, MessageChannel
 from effactor.traces._formats import jsonable
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Iterable
-    from contextlib import AbstractContextManager
-
     from opentelemetry.context import Context
     from opentelemetry.trace import TracerProvider
 
-    from effactor.compat.autogen._agents import Agent
-    from effactor.compat.autogen._contexts import Delivery
 
-Receiver: TypeAlias = AgentId | MessageChannel | None
-M_contra = TypeVar("M_contra", contravariant=True)
+Receiver: TypeAlias = AgentId | MessageChannel | None  # noqa: UP040
 
 EVENT_LOGGER_NAME: Final = "agentopera.core.events"
 """The name of the logger to which message events are written, at level INFO.
@@ -96,7 +91,7 @@ class AgentConstructionExceptionEvent(_Record):
     exception: BaseException
 
 
-class MessageSerializer(Protocol[M_contra]):
+class MessageSerializer[M](Protocol):
     """Writes the messages of one class for the log."""
 
     @property
@@ -104,7 +99,7 @@ class MessageSerializer(Protocol[M_contra]):
         """The name of the class, with its module or without."""
         ...
 
-    def serialize(self, message: M_contra) -> bytes:
+    def serialize(self, message: M) -> bytes:
         """Write a message, in UTF-8."""
         ...
 

@@ -1,7 +1,5 @@
 """Agents that respond to messages: messages, responses, and handling with limits."""
 
-from __future__ import annotations
-
 import asyncio
 from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable, Sequence

@@ -1,7 +1,5 @@
 """`EventBus`: delivers each message to all subscribers of its type."""
 
-from __future__ import annotations
-
 import asyncio
 
 from effactor._internal.arguments import Duration, check_callable

@@ -1,7 +1,5 @@
 """`AsyncMessageQueue`: a priority queue that keeps the order of equal messages."""
 
-from __future__ import annotations
-
 import asyncio
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
@@ -14,7 +12,7 @@ T = TypeVar("T")
 
 
 @dataclass(frozen=True)
-class QueueMessage(Generic[T]):
+class QueueMessage(Generic[T]):  # noqa: UP046
     """A message in a queue.
 
     Attributes:
@@ -28,7 +26,7 @@ class QueueMessage(Generic[T]):
     priority: int = 0
 
 
-class AsyncMessageQueue(Generic[T]):
+class AsyncMessageQueue[T]:
     """An `asyncio.PriorityQueue` that keeps the order of messages with equal priority.
 
     Args:

@@ -1,9 +1,7 @@
 """Orchestrators: they pass each message to the first agent that handles its action."""
 
-from __future__ import annotations
-
 from functools import partial
-from typing import TYPE_CHECKING, override
+from typing import override
 
 from effactor._internal.arguments import Duration
 from effactor._internal.quoting import quoted
@@ -11,6 +9,7 @@ from effactor.actors._actor import Actor
 from effactor.actors._envelope import CancellationToken, SendOptions
 from effactor.actors._errors import ActorStopped
 from effactor.actors._mailboxes import MemoryMailbox
+from effactor.actors._ref import ActorRef
 from effactor.actors._supervision import Directive, OneForOneStrategy
 from effactor.compat.messaging._agents import (
     AgentMessage,
@@ -22,9 +21,6 @@ from effactor.compat.messaging._agents import (
 )
 from effactor_interpreters.runtime.interface.services import Services
 from effactor_interpreters.runtime.system.actor_system import ActorSystem
-
-if TYPE_CHECKING:
-    from effactor.actors._ref import ActorRef
 
 
 class _Agent(Actor):

@@ -4,20 +4,17 @@ Documents may be untrusted. In YAML, aliases of aliases can double a document's 
 (the "billion laughs" attack), so the size is checked before any value is constructed.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
-from typing import Any, Final, Generic, TypeAlias, TypeIs
+from typing import Any, Final, TypeIs
 
 from effactor._internal.quoting import quoted
-from effactor._internal.typevars import T
 
-DocumentPath: TypeAlias = tuple[object, ...]
+type DocumentPath = tuple[object, ...]
 """The keys and indices that lead to a place in a document."""
 
-YamlNode: TypeAlias = Any
+type YamlNode = Any
 """A node of ruamel.yaml, typed as `Any` because that is optional. Its `value` is a string, a list
 of nodes, or a list of (key, value) nodes.
 """
@@ -47,14 +44,14 @@ def is_json_data(value: object) -> bool:
 
 
 @dataclass(frozen=True)
-class _EndlessPart(Generic[T]):
+class _EndlessPart[T]:
     """A part of a document that contains itself, or is too large once its aliases are expanded."""
 
     part: T
     contains_itself: bool
 
 
-def _find_endless_part(
+def _find_endless_part[T](
     root: T, children_of: Callable[[T], Iterable[T]], size_of: Callable[[T], int]
 ) -> _EndlessPart[T] | None:
     """Find a part that contains itself, or is too large once its aliases are expanded."""

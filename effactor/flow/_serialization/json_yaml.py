@@ -1,7 +1,5 @@
 """Write and read flows as JSON and YAML."""
 
-from __future__ import annotations
-
 import json
 import sys
 from collections import Counter

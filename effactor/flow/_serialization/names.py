@@ -5,8 +5,6 @@ anything. Every object has a qualified name, such as `package.module:Class.metho
 short name if no other object has the same short name.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from types import BuiltinMethodType, MethodType, ModuleType, NoneType
 from typing import Any, ClassVar, Final, TypeAlias, override
@@ -18,7 +16,7 @@ from effactor.flow._flow import is_flow
 from effactor.flow._mixture_steps import LayerOutput, directed, output, result
 from effactor.flow.quorum import QuorumResult
 
-Names: TypeAlias = Mapping[str, Any] | ModuleType
+Names: TypeAlias = Mapping[str, Any] | ModuleType  # noqa: UP040
 """A `Registry` or another mapping of names to objects, or a module."""
 
 _BUILT_IN_TYPES: Final[tuple[type[object], ...]] = (

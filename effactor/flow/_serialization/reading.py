@@ -4,8 +4,6 @@ The flow is built with the same public functions and methods that users call, so
 the same validation. Nothing is imported or evaluated: names are only looked up in the registry.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping
 from graphlib import CycleError, TopologicalSorter
 from typing import Any, Final
@@ -13,7 +11,6 @@ from typing import Any, Final
 import effactor.flow._constructors as constructors
 from effactor._internal.arguments import did_you_mean, problem_of
 from effactor._internal.quoting import one_line, quoted
-from effactor._internal.typevars import T
 from effactor.agents._agent import is_agent
 from effactor.flow._errors import BadFlow
 from effactor.flow._flow import METHOD_FOR_FLOWS, AnyFlow, Flow, is_flow
@@ -308,7 +305,7 @@ class FlowReader:
             if key not in allowed:
                 self._report((*path, key), f"is not allowed here{_suggestion(key, allowed)}")
 
-    def _build(
+    def _build[T](
         self, path: DocumentPath, make: Callable[..., T], *arguments: object, **keywords: object
     ) -> T | AnyFlow:
         """Call *make*, and report any `TypeError` or `ValueError` as a problem at *path*."""

@@ -4,8 +4,6 @@ The syntax is Python's, but reading never calls `eval`. Only the functions and m
 `effactor.schedules` are allowed, with numbers as arguments.
 """
 
-from __future__ import annotations
-
 import ast
 from collections.abc import Callable
 from typing import Any, Final, TypeIs

@@ -1,8 +1,6 @@
 """Generates the JSON Schema of serialized flows, for editors, from the step table."""
 
-from __future__ import annotations
-
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from effactor.actors._actor import Actor
 from effactor.flow._flow import Flow
@@ -10,7 +8,7 @@ from effactor.flow._serialization.names import Names, Registry, registry_of
 from effactor.flow._serialization.writing import FORMAT
 from effactor.flow._step_table import OPTIONAL_FIELDS, STEPS, FieldKind
 
-_JsonObject: TypeAlias = dict[str, object]
+type _JsonObject = dict[str, object]
 
 _FLOW: Final = {"$ref": "#/$defs/flow"}
 _AGENT: Final = {"$ref": "#/$defs/agent"}

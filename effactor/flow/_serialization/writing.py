@@ -4,8 +4,6 @@ A sequence of steps stays flat however long it is. A flow that would be nested t
 name and moved under the key "flows", so the depth of a document is bounded.
 """
 
-from __future__ import annotations
-
 from typing import Any, Final, NamedTuple
 
 from effactor._internal.quoting import quoted

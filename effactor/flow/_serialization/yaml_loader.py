@@ -12,8 +12,6 @@ Each limit can go once all releases of ruamel.yaml that we support have their ow
 # pyright: reportUnknownMemberType=false, reportUnknownVariableType=false
 # pyright: reportUnknownArgumentType=false
 
-from __future__ import annotations
-
 from typing import Any, Final, override
 
 from ruamel.yaml import YAML

@@ -1,7 +1,5 @@
 """`StreamAgent`: an async function that handles a stream of events, and the code to run it."""
 
-from __future__ import annotations
-
 import asyncio
 import inspect
 from collections.abc import (
@@ -61,7 +59,7 @@ from effactor.topics._metadata import (
 from effactor.topics._topic import Topic
 from effactor.topics._topic import topic as named_topic
 
-Many: TypeAlias = Iterable[V] | AsyncIterable[V]
+Many: TypeAlias = Iterable[V] | AsyncIterable[V]  # noqa: UP040
 """The values for `map` and `join`: an iterable or an async iterable."""
 
 _MAX_CONCURRENT_ASKS: Final = 100
@@ -69,7 +67,7 @@ _MAX_CONCURRENT_ASKS: Final = 100
 
 
 @final
-class StreamAgent(Generic[V, R]):
+class StreamAgent[V, R]:
     """The agent that `@app.agent(...)` makes from a function.
 
     Events have the type `V`, replies the type `R`.
@@ -480,7 +478,7 @@ class Instance:
 
 
 @final
-class TestedAgent(Generic[V, R]):
+class TestedAgent(Generic[V, R]):  # noqa: UP046
     """The handle that `test_context` returns, for sending events to an agent in a test."""
 
     __test__ = False  # keeps pytest from collecting this class because of its name

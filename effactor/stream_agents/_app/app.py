@@ -1,7 +1,5 @@
 """`App`: the agents, tasks, timers and tables of a stream application."""
 
-from __future__ import annotations
-
 import asyncio
 import inspect
 import operator
@@ -12,7 +10,7 @@ from contextlib import suppress
 from datetime import UTC, datetime, tzinfo
 from functools import partial
 from pathlib import Path
-from typing import Any, Final, Protocol, Self, TypedDict, TypeVar, Unpack, final, overload, override
+from typing import Any, Final, Protocol, Self, TypedDict, Unpack, final, overload, override
 
 from effactor._internal.applications import add_application
 from effactor._internal.arguments import (
@@ -27,7 +25,6 @@ from effactor._internal.context_managers import asynccontextmanager
 from effactor._internal.module_names import name_of_script
 from effactor._internal.quoting import quoted
 from effactor._internal.type_aliases import unaliased
-from effactor._internal.typevars import R, V
 from effactor.actors._errors import ActorStopped
 from effactor.programs._forgotten import refuse_forgotten_steps
 from effactor.schedules._schedule import Schedule
@@ -52,9 +49,6 @@ from effactor.topics._broker import Broker, check_not_redis
 from effactor.topics._codecs import Codec
 from effactor.topics._topic import MAX_ATTEMPTS, PAUSE, Prefix, check_attempts
 from effactor_interpreters.runtime.system.actor_system import ActorSystem
-
-C = TypeVar("C", bound="Callable[[], Awaitable[Any]]")
-D = TypeVar("D", default=Any)
 
 _ID: Final = re.compile(r"[A-Za-z0-9._:=-]{1,100}")
 
@@ -143,7 +137,7 @@ class App:
     # ----------------------------------------------------------- defining topics, tables and agents
 
     @overload
-    def topic(
+    def topic[V](
         self,
         *names: str,
         value_type: type[V],
@@ -201,7 +195,7 @@ class App:
         )
 
     @overload
-    def Table(
+    def Table[D = Any](
         self,
         name: str,
         *,
@@ -212,7 +206,7 @@ class App:
         partitions: int | None = None,
     ) -> PlainTable[D]: ...
     @overload
-    def Table(
+    def Table[V](
         self,
         name: str,
         *,
@@ -249,7 +243,7 @@ class App:
         return define_table(self._tables, name, is_global=False, **options)
 
     @overload
-    def GlobalTable(
+    def GlobalTable[D = Any](
         self,
         name: str,
         *,
@@ -260,7 +254,7 @@ class App:
         partitions: int | None = None,
     ) -> PlainTable[D]: ...
     @overload
-    def GlobalTable(
+    def GlobalTable[V](
         self,
         name: str,
         *,
@@ -280,7 +274,7 @@ class App:
         return define_table(self._tables, name, is_global=True, **options)
 
     @overload
-    def agent(self, topic: AppTopic[V], **options: Unpack[AgentOptions]) -> Definition[V]: ...
+    def agent[V](self, topic: AppTopic[V], **options: Unpack[AgentOptions]) -> Definition[V]: ...
     @overload
     def agent(self, **options: Unpack[AgentOptions]) -> OwnDefinition: ...
     def agent(
@@ -378,9 +372,11 @@ class App:
         return definitions
 
     @overload
-    def task(self, function: C) -> C: ...
+    def task[C: Callable[[], Awaitable[Any]]](self, function: C) -> C: ...
     @overload
-    def task(self, *, on_leader: bool = False) -> Callable[[C], C]: ...
+    def task[C: Callable[[], Awaitable[Any]]](
+        self, *, on_leader: bool = False
+    ) -> Callable[[C], C]: ...
     def task(self, function: Any = None, *, on_leader: bool = False) -> Any:
         """Call an async function when the app has started: `@app.task` or `@app.task()`.
 
@@ -389,7 +385,9 @@ class App:
         define: Any = self._task_decorator("app.task", operator.call, on_leader=on_leader)
         return define if function is None else define(function)
 
-    def timer(self, interval: Duration, *, on_leader: bool = False) -> Callable[[C], C]:
+    def timer[C: Callable[[], Awaitable[Any]]](
+        self, interval: Duration, *, on_leader: bool = False
+    ) -> Callable[[C], C]:
         """Call an async function every *interval* seconds. The calls of a worker never overlap.
 
         Args:
@@ -400,7 +398,7 @@ class App:
         interval = in_seconds("app.timer", "interval", interval, above=True)
         return self._task_decorator("app.timer", partial(every, interval), on_leader=on_leader)
 
-    def crontab(
+    def crontab[C: Callable[[], Awaitable[Any]]](
         self, expression: str, *, timezone: tzinfo | str = UTC, on_leader: bool = False
     ) -> Callable[[C], C]:
         """Call an async function at the times of a cron expression. It needs the extra `cron`.
@@ -420,7 +418,7 @@ class App:
             "app.crontab", cron(self, expression, timezone), on_leader=on_leader
         )
 
-    def _task_decorator(
+    def _task_decorator[C: Callable[[], Awaitable[Any]]](
         self, where: str, schedule: Callable[[Call], Awaitable[Any]], *, on_leader: bool
     ) -> Callable[[C], C]:
         """Return a decorator that registers a function as a background task of the app.
@@ -592,11 +590,13 @@ class App:
         return f"<App {self.id}>"
 
 
-class Definition(Protocol[V]):
+class Definition[V](Protocol):
     """The result of `app.agent(topic, ...)`: a decorator that makes an agent from a function."""
 
     @overload
-    def __call__(self, function: Callable[[StreamT[V]], AsyncIterable[R]]) -> StreamAgent[V, R]: ...
+    def __call__[R](
+        self, function: Callable[[StreamT[V]], AsyncIterable[R]]
+    ) -> StreamAgent[V, R]: ...
     @overload
     def __call__(
         self, function: Callable[[StreamT[V]], Awaitable[None]]
@@ -610,9 +610,11 @@ class OwnDefinition(Protocol):
     """
 
     @overload
-    def __call__(self, function: Callable[[StreamT[V]], AsyncIterable[R]]) -> StreamAgent[V, R]: ...
+    def __call__[V, R](
+        self, function: Callable[[StreamT[V]], AsyncIterable[R]]
+    ) -> StreamAgent[V, R]: ...
     @overload
-    def __call__(
+    def __call__[V](
         self, function: Callable[[StreamT[V]], Awaitable[None]]
     ) -> StreamAgent[V, None]: ...
 

@@ -8,25 +8,20 @@ that uses a table which it was not found to own gets an error that names `tables
 We read bytecode and no source, so an app has the same owners if only its .pyc files exist.
 """
 
-from __future__ import annotations
-
 import inspect
 import re
 import sys
+from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from functools import partial
 from types import FunctionType, MemberDescriptorType, MethodType, ModuleType
-from typing import TYPE_CHECKING, Any, Final, final
+from typing import Any, Final, final
 
 from effactor._internal.reader.bytecode import Read, reads_in
 from effactor._internal.reader.functions import UNKNOWN, Function, attribute_of
+from effactor.stream_agents._app.agents import StreamAgent
+from effactor.stream_agents._tables.stores import TableDefinition
 from effactor.stream_agents._tables.table import BaseTable
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence
-
-    from effactor.stream_agents._app.agents import StreamAgent
-    from effactor.stream_agents._tables.stores import TableDefinition
 
 # Longer lists, tuples and dicts are assumed to hold plain data, and are not searched for tables.
 _MAX_SEARCHED_ITEMS: Final = 100

@@ -5,8 +5,6 @@
 method raises an error that says what to write instead.
 """
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterable, AsyncIterator, Callable
 from dataclasses import dataclass
 from functools import partial
@@ -27,7 +25,6 @@ from typing import (
 from effactor._internal.arguments import Duration, check_not_async, check_type, count, in_seconds
 from effactor._internal.lazy import lazy_module
 from effactor._internal.predicates import holds
-from effactor._internal.typevars import B
 from effactor.programs._structure import require_function
 from effactor.stream_agents._joins.join import DurableJoin, JoinSource
 from effactor.stream_agents._loop.agent_loop import INSTEAD_OF_WAITING, AgentLoop, Step, Units
@@ -166,7 +163,7 @@ class _LastStep(_Refusing):
 
 
 @final
-class StreamT(_Refusing, Generic[V_co]):
+class StreamT(_Refusing, Generic[V_co]):  # noqa: UP046
     """The events of an agent, for its one loop: `async for value in stream`.
 
     An event takes effect when the loop asks for the next one. If the function leaves the loop
@@ -194,7 +191,7 @@ class StreamT(_Refusing, Generic[V_co]):
         """Begin the loop of the agent."""
         return self._loop.begin(Units(self._consumer, self._steps))
 
-    def map(self, function: Callable[[V_co], B]) -> StreamT[B]:
+    def map[B](self, function: Callable[[V_co], B]) -> StreamT[B]:
         """Apply a plain function to each event. If it raises, the event has failed."""
         _check_function("map", "function", function, "the new item")
         return self._then(_MapStep(function))
@@ -251,14 +248,14 @@ class StreamT(_Refusing, Generic[V_co]):
 
     # ------------------------------------------------------------ joining two streams
 
-    def __and__(self, other: Stream[B]) -> JoinSides[V_co, B]:
+    def __and__[B](self, other: Stream[B]) -> JoinSides[V_co, B]:
         """Choose the sides of a join: `(stream & topic.stream()).join(...)`.
 
         *other* is the stream of a topic without a group. It may have `map` and `filter`.
         """
         return JoinSides(self._loop, self._side(), self._other_side(other))
 
-    def __rand__(self, other: Stream[B]) -> JoinSides[B, V_co]:
+    def __rand__[B](self, other: Stream[B]) -> JoinSides[B, V_co]:
         """Choose the sides of a join, with the agent's stream on the right."""
         return JoinSides(self._loop, self._other_side(other), self._side())
 
@@ -406,7 +403,7 @@ class DurableJoinOptions(JoinOptions, total=False):
 
 
 @final
-class JoinSides(_Refusing, Generic[V_co, B_co]):
+class JoinSides(_Refusing, Generic[V_co, B_co]):  # noqa: UP046
     """The result of `stream & topic.stream()` in an agent. It can only be joined."""
 
     __slots__ = ("_sources",)

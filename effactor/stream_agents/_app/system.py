@@ -6,9 +6,8 @@
 - An agent that outlasts the stop loses its partitions, so nothing that it does later takes effect.
 """
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Callable, Coroutine, Iterable
 from functools import cached_property
 from math import inf
 from typing import TYPE_CHECKING, Any, Final, final
@@ -21,17 +20,14 @@ from effactor.stream_agents._app.timers import Call, Leader
 from effactor.stream_agents._loop.attempts import stray_cancellation_as_error
 from effactor.stream_agents._loop.consumer import EventConsumer
 from effactor.stream_agents._records.replies import ReplyTopics
-from effactor.topics._broker import StartingAgent
+from effactor.topics._broker import Broker, StartingAgent
 from effactor.topics._consumer_group import backlog_fits
 from effactor.topics._topic import Subscription
 from effactor_interpreters.runtime.interface.services import Services
 from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Coroutine, Iterable
-
     from effactor.stream_agents._app.app import App
-    from effactor.topics._broker import Broker
 
 _GRACE_PERIOD: Final = 1.0
 """Seconds that a cancelled task gets to clean up. `stop` can exceed its timeout by this much."""

@@ -1,7 +1,5 @@
 """`define_table`: turns the options of `App.Table` into a table of the right kind."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import suppress
 from datetime import datetime

@@ -12,8 +12,6 @@ Rejected: asking the local consumer whether it holds the partition. A process th
 pause still believes that it does, whereas a claim must come back from the server.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from datetime import tzinfo
@@ -29,7 +27,7 @@ from effactor.stream_agents._loop.consumer import EventConsumer
 if TYPE_CHECKING:
     from effactor.stream_agents._app.app import App
 
-Call: TypeAlias = Callable[[], Awaitable[object]]
+Call: TypeAlias = Callable[[], Awaitable[object]]  # noqa: UP040
 
 _LONGEST_SLEEP: Final = 60.0
 """A crontab sleeps at most this many seconds at a time, in case the system clock is adjusted."""

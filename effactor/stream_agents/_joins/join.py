@@ -17,43 +17,36 @@ agent failed on one of those entries, a good event would fail too. And after a b
 event could yield an unlimited number of entries.
 """
 
-from __future__ import annotations
-
+from collections.abc import Callable, Iterator
 from datetime import UTC, datetime
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, NoReturn, TypeAlias, cast, final
+from typing import Any, Final, NamedTuple, NoReturn, cast, final
 
 from effactor._internal.quoting import quoted
 from effactor.stream_agents._joins.store import SERDE, JoinEvent, JoinStore, KeptEvent
-from effactor.stream_agents._loop.agent_loop import Units
+from effactor.stream_agents._loop.agent_loop import AgentLoop, Step, Units
 from effactor.stream_agents._loop.attempts import Attempts, JoinRefused, OutOfOrder
 from effactor.stream_agents._loop.consumer import EventConsumer
 from effactor.stream_agents._loop.failures import WrongTime
+from effactor.stream_agents._records.batches import Position, TakenBatch
 from effactor.stream_agents._records.decoding import SKIPPED
 from effactor.stream_agents._records.keys import key_text
 from effactor.stream_agents._records.outgoing import OutgoingEvent
+from effactor.stream_agents._records.topics import AppTopic
 from effactor.stream_agents._tables.assignment import AssignedTables
-from effactor.stream_agents._tables.changes import FailedEntry
+from effactor.stream_agents._tables.changes import Changes, FailedEntry
 from effactor.stream_agents._tables.stores import TableDefinition
 from effactor.stream_agents._tables.ticks import TickMember, TickMessage
 from effactor.stream_agents._tables.values import ValueCodec
 from effactor.stream_agents._windows.watermarks import advance_watermarks
 from effactor.streams._event_fields import as_datetime
+from effactor.streams._join import JoinRules, Pair
 from effactor.topics._codecs import Encoded, encoded_from
 from effactor.topics._errors import Undecodable
 from effactor.topics._topic import topic as named_topic
 from effactor_interpreters.runtime.interface.losses import Loss
 
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-
-    from effactor.stream_agents._loop.agent_loop import AgentLoop, Step
-    from effactor.stream_agents._records.batches import Position, TakenBatch
-    from effactor.stream_agents._records.topics import AppTopic
-    from effactor.stream_agents._tables.changes import Changes
-    from effactor.streams._join import JoinRules, Pair
-
-MakePair: TypeAlias = "Callable[[], Pair]"
+type MakePair = Callable[[], Pair]
 """A function that decodes one joined pair into new objects, which the agent may safely modify."""
 
 _ELSEWHERE: Final = "send the pairs to a topic, and do this in an agent of that topic"

@@ -17,30 +17,24 @@ Invariants:
 - The cost of an event does not depend on how many entries are stored for other keys or times.
 """
 
-from __future__ import annotations
-
 import json
 from collections import OrderedDict
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 from itertools import islice
-from typing import TYPE_CHECKING, Final, NamedTuple, final, override
+from typing import Final, NamedTuple, final, override
 
 from effactor._internal.quoting import error_text
 from effactor.stream_agents._records.keys import MARK, entry_key, table_key
-from effactor.stream_agents._tables.drafts import NO_VALUE
+from effactor.stream_agents._tables.changes import Changes
+from effactor.stream_agents._tables.drafts import NO_VALUE, Draft
+from effactor.stream_agents._tables.stores import Entries, Now, TableDefinition
 from effactor.stream_agents._windows.event_time import NEVER, EventTimeStore
-from effactor.streams._join import KeptItems
+from effactor.streams._join import JoinRules, KeptItems
+from effactor.topics._changelog import Changelog
 from effactor.topics._errors import Undecodable
 from effactor.topics._metadata import MessageMetadata
-
-if TYPE_CHECKING:
-    from effactor.stream_agents._tables.changes import Changes
-    from effactor.stream_agents._tables.drafts import Draft
-    from effactor.stream_agents._tables.stores import Entries, Now, TableDefinition
-    from effactor.streams._join import JoinRules
-    from effactor.topics._changelog import Changelog
-    from effactor.topics._topic import Key
+from effactor.topics._topic import Key
 
 SERDE: Final = "Serde of "
 

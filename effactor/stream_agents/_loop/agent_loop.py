@@ -19,25 +19,19 @@ Rejected: guessing from the steps and the last item whether a loop that has ende
 event. Each wrong guess commits half of an event, or loses an event.
 """
 
-from __future__ import annotations
-
 from asyncio import current_task, get_running_loop, sleep
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, NoReturn, Self, TypeAlias, final
+from collections.abc import AsyncIterator, Callable, Coroutine
+from typing import Any, Final, NamedTuple, NoReturn, Self, TypeAlias, final
 from weakref import ref
 
 from effactor._internal.quoting import quoted
-from effactor.stream_agents._loop.consumer import NOTHING
+from effactor.stream_agents._loop.consumer import NOTHING, EventConsumer
 from effactor.stream_agents._loop.failures import EntryFailed, NotInEvent, StaleStore, WrongTime
 from effactor.stream_agents._records.decoding import SKIPPED
 from effactor.stream_agents._records.serdes import RegistryUnavailable
 from effactor_interpreters.fibers.context.variables import leave_values
 
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Callable, Coroutine
-
-    from effactor.stream_agents._loop.consumer import EventConsumer
-
-Step: TypeAlias = "Callable[[EventConsumer, Any], Any]"
+Step: TypeAlias = "Callable[[EventConsumer, Any], Any]"  # noqa: UP040
 """A stream step such as `map`. It returns the transformed item, or `SKIPPED` to drop the item."""
 
 INSTEAD_OF_WAITING: Final = (

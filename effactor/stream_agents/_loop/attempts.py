@@ -18,28 +18,23 @@ it is redelivered without using up an attempt. A failure of the tables themselve
 even if the function catches the error.
 """
 
-from __future__ import annotations
-
 from asyncio import CancelledError, current_task
+from collections.abc import Awaitable, Callable, Generator
 from functools import partial
 from math import inf
-from typing import TYPE_CHECKING, Final, NamedTuple, final
+from typing import Final, NamedTuple, final
 
 from effactor._internal.context_managers import contextmanager
 from effactor._internal.quoting import quoted
 from effactor.actors._errors import ActorStopped
 from effactor.stream_agents._loop.agent_loop import AgentLoop, CallOver, Refused
+from effactor.stream_agents._loop.consumer import EventConsumer
 from effactor.stream_agents._loop.failures import EntryFailed, StaleStore, WrongTime
 from effactor.stream_agents._records.batches import MemberPartition, Position
 from effactor.stream_agents._records.handling import CURRENT_ATTEMPT
 from effactor.stream_agents._records.serdes import RegistryUnavailable
 from effactor_interpreters.fibers.context.variables import leave_values
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Generator
-
-    from effactor.stream_agents._loop.consumer import EventConsumer
-    from effactor_interpreters.runtime.interface.consumer_groups import FailedAttempts
+from effactor_interpreters.runtime.interface.consumer_groups import FailedAttempts
 
 _FIRST_PAUSE: Final = 0.1
 _LONGEST_PAUSE: Final = 10.0

@@ -41,9 +41,9 @@ Rejected designs:
   would need a hook that only this class uses.
 """
 
-from __future__ import annotations
-
+from asyncio import Future
 from collections import deque
+from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, final
 
@@ -53,10 +53,13 @@ from effactor.stream_agents._loop.waiting import WaitingBatches
 from effactor.stream_agents._records.batches import MemberPartition, Position, TakenBatch
 from effactor.stream_agents._records.decoding import SKIPPED
 from effactor.stream_agents._records.handling import EventAttempt
+from effactor.stream_agents._records.outgoing import OutgoingEvent
 from effactor.stream_agents._records.replies import OpenAsks
-from effactor.topics._broker import Resent
+from effactor.stream_agents._records.topics import AppTopic
+from effactor.topics._broker import Batch, Output, Resent
 from effactor.topics._consumer_group import MAX_BATCH_SIZE
 from effactor.topics._topic import Subscription
+from effactor_interpreters.fibers.context.spans import CurrentSpan, Tracer
 from effactor_interpreters.fibers.context.topic_spans import (
     MAX_LINKS,
     batch_attributes,
@@ -65,21 +68,14 @@ from effactor_interpreters.fibers.context.topic_spans import (
 )
 from effactor_interpreters.fibers.context.variables import enter_values
 from effactor_interpreters.fibers.outcomes import DEFECT, INTERRUPT
+from effactor_interpreters.runtime.interface.consumer_groups import (
+    ConsumerMember,
+    FailedAttempts,
+)
+from effactor_interpreters.runtime.interface.services import Services
 
 if TYPE_CHECKING:
-    from asyncio import Future
-    from collections.abc import Callable, Mapping, Sequence
-
     from effactor.stream_agents._loop.extensions import AgentTables, DefaultKind, EventKind
-    from effactor.stream_agents._records.outgoing import OutgoingEvent
-    from effactor.stream_agents._records.topics import AppTopic
-    from effactor.topics._broker import Batch, Output
-    from effactor_interpreters.fibers.context.spans import CurrentSpan, Tracer
-    from effactor_interpreters.runtime.interface.consumer_groups import (
-        ConsumerMember,
-        FailedAttempts,
-    )
-    from effactor_interpreters.runtime.interface.services import Services
 
 
 NOTHING: Final = object()

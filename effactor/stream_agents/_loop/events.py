@@ -1,17 +1,14 @@
 """`Event`: a stream's value together with its key, timestamp, headers and position."""
 
-from __future__ import annotations
-
 from datetime import datetime
-from typing import Any, Generic, final, override
+from typing import Any, final, override
 
 from effactor._internal.quoting import quoted
-from effactor._internal.typevars import V
 from effactor.stream_agents._loop.consumer import EventConsumer
 
 
 @final
-class Event(Generic[V]):
+class Event[V]:
     """An event with its key, timestamp, headers and position. `StreamT.events` yields such objects.
 
     Attributes:

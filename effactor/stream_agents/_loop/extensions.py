@@ -4,18 +4,14 @@ A consumer passes each message to an `EventKind`, chosen by the message's class.
 itself knows nothing of ticks, windows and joins.
 """
 
-from __future__ import annotations
+from asyncio import Event
+from collections.abc import Callable
+from typing import Any, Protocol
 
-from typing import TYPE_CHECKING, Any, Protocol
-
-if TYPE_CHECKING:
-    from asyncio import Event
-    from collections.abc import Callable
-
-    from effactor.stream_agents._loop.consumer import EventConsumer
-    from effactor.stream_agents._records.batches import Position, TakenBatch
-    from effactor.stream_agents._records.handling import EventAttempt
-    from effactor.topics._broker import Batch, Output
+from effactor.stream_agents._loop.consumer import EventConsumer
+from effactor.stream_agents._records.batches import Position, TakenBatch
+from effactor.stream_agents._records.handling import EventAttempt
+from effactor.topics._broker import Batch, Output
 
 
 class EventKind(Protocol):

@@ -1,11 +1,6 @@
 """Errors during an event that the retry logic in `Attempts` treats specially."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
+from collections.abc import Callable
 
 
 class StaleStore(RuntimeError):

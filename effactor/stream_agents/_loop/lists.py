@@ -1,13 +1,9 @@
 """`EventList`: the events that a consumer collects for `stream.batch`."""
 
-from __future__ import annotations
-
+from asyncio import AbstractEventLoop, TimerHandle
+from collections.abc import Callable
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, final
-
-if TYPE_CHECKING:
-    from asyncio import AbstractEventLoop, TimerHandle
-    from collections.abc import Callable
+from typing import Any, final
 
 
 @final

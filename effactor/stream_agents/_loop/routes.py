@@ -9,16 +9,11 @@ Other programs may read and write the topic of a `through`. So the route is kept
 only the consumer group that wrote the header uses it.
 """
 
-from __future__ import annotations
+from collections.abc import Mapping
+from typing import NamedTuple
 
-from typing import TYPE_CHECKING, NamedTuple
-
+from effactor.topics._broker import Batch
 from effactor.topics._metadata import ROUTE
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from effactor.topics._broker import Batch
 
 
 class RouteStep(NamedTuple):

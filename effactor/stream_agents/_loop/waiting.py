@@ -4,14 +4,10 @@ A batch waits here while a list of another partition is collected, while its tab
 and during the pause after its first event has failed. The batches of a partition stay in order.
 """
 
-from __future__ import annotations
+from collections.abc import Iterable
+from typing import final
 
-from typing import TYPE_CHECKING, final
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-
-    from effactor.stream_agents._records.batches import MemberPartition, TakenBatch
+from effactor.stream_agents._records.batches import MemberPartition, TakenBatch
 
 
 @final

@@ -1,19 +1,14 @@
 """The batches that a consumer has taken from its broker, and the positions of events in them."""
 
-from __future__ import annotations
-
+from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, NamedTuple, final
+from typing import Any, NamedTuple, final
 
+from effactor.topics._broker import Batch, Output
+from effactor.topics._topic import Key
+from effactor_interpreters.fibers.context.variables import Carried
+from effactor_interpreters.runtime.interface.consumer_groups import ConsumerMember
 from effactor_interpreters.runtime.interface.losses import Loss
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from effactor.topics._broker import Batch, Output
-    from effactor.topics._topic import Key
-    from effactor_interpreters.fibers.context.variables import Carried
-    from effactor_interpreters.runtime.interface.consumer_groups import ConsumerMember
 
 
 class Position(NamedTuple):

@@ -4,28 +4,23 @@ A message that cannot be decoded becomes a dead letter. If its sender awaits a r
 told why.
 """
 
-from __future__ import annotations
-
 import json
-from typing import TYPE_CHECKING, Any, Final, TypeAlias, cast, final
+from collections.abc import Callable
+from typing import Any, Final, cast, final
 
 from effactor._internal.quoting import outlined
 from effactor.stream_agents._records.batches import Position
+from effactor.stream_agents._records.replies import OpenAsks
+from effactor.topics._broker import Batch
 from effactor.topics._codecs import TopicEnvelope
 from effactor.topics._errors import Undecodable
+from effactor.topics._metadata import MessageMetadata
+from effactor.topics._topic import Topic
+from effactor_interpreters.runtime.interface.consumer_groups import ConsumerMember
 from effactor_interpreters.runtime.interface.losses import Loss
+from effactor_interpreters.runtime.interface.services import Services
 
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor.stream_agents._records.replies import OpenAsks
-    from effactor.topics._broker import Batch
-    from effactor.topics._metadata import MessageMetadata
-    from effactor.topics._topic import Topic
-    from effactor_interpreters.runtime.interface.consumer_groups import ConsumerMember
-    from effactor_interpreters.runtime.interface.services import Services
-
-Deserialize: TypeAlias = "Callable[[bytes | None, str, MessageMetadata], Any]"
+type Deserialize = Callable[[bytes | None, str, MessageMetadata], Any]
 
 SKIPPED: Final = object()
 """Returned in place of an event that must not be passed to the agent's function."""

@@ -6,23 +6,17 @@ discard what the task sends. After an attempt has failed, its tasks get an error
 because the next attempt will send the same messages again.
 """
 
-from __future__ import annotations
-
+from collections.abc import Awaitable, Callable, Sequence
 from contextvars import ContextVar
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
+from effactor.stream_agents._records.batches import Position
 from effactor.topics._broker import Output
 from effactor.topics._metadata import NO_METADATA, MessageMetadata
+from effactor.topics._topic import Key, Topic
+from effactor_interpreters.fibers.context.spans import CurrentSpan
 from effactor_interpreters.fibers.context.topic_spans import in_publish_span
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Sequence
-
-    from effactor.stream_agents._records.batches import Position
-    from effactor.topics._topic import Key, Topic
-    from effactor_interpreters.fibers.context.spans import CurrentSpan
-    from effactor_interpreters.runtime.interface.services import Services
-
+from effactor_interpreters.runtime.interface.services import Services
 
 CURRENT_ATTEMPT: Final[ContextVar[EventAttempt | None]] = ContextVar(
     "effactor_handled", default=None

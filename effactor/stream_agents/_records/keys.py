@@ -1,22 +1,17 @@
 """Converts the keys of events and tables to text and back. Tuples and models become JSON."""
 
-from __future__ import annotations
-
+from collections.abc import Callable
 from dataclasses import fields, is_dataclass
 from functools import cache
 from inspect import isclass
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, get_origin
+from typing import Any, Final, NamedTuple, get_origin
 
 from effactor._internal.arguments import import_optional
 from effactor._internal.attributes import caches_hash
 from effactor._internal.fields import names_of
 from effactor._internal.quoting import class_of, outlined, quoted
 from effactor.topics._codecs import Codec, Encoded
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor.topics._topic import Key
+from effactor.topics._topic import Key
 
 MARK: Final = "#"
 """The key prefix of "marks": changelog entries that hold a table's metadata, not user data."""

@@ -1,7 +1,5 @@
 """`Record`: a base class for event types, as in Faust."""
 
-from __future__ import annotations
-
 import ast
 import sys
 from collections.abc import Callable, Mapping

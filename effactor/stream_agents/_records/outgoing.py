@@ -1,20 +1,14 @@
 """Events that are about to be sent or forwarded, and the key functions for `group_by`."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
+from collections.abc import Awaitable, Callable
+from typing import Any, Final, NamedTuple, cast
 
 from effactor.stream_agents._records.handling import send
-from effactor.streams._event_fields import field_getter
+from effactor.streams._event_fields import Field, field_getter
 from effactor.topics._codecs import TopicEnvelope
 from effactor.topics._metadata import MessageMetadata
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
-
-    from effactor.streams._event_fields import Field
-    from effactor.topics._topic import Key, Topic
-    from effactor_interpreters.runtime.interface.services import Services
+from effactor.topics._topic import Key, Topic
+from effactor_interpreters.runtime.interface.services import Services
 
 
 class IncomingEvent(NamedTuple):

@@ -18,30 +18,25 @@ reason for the missing reply. An event without a reply needs no envelope.
 - Unrelated messages on a reply topic do not disturb the asks that are waiting.
 """
 
-from __future__ import annotations
-
 import builtins
 import json
+from asyncio import Future, Task
+from collections.abc import Awaitable, Callable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, final
+from typing import Any, Final, final
 from uuid import uuid4
 
 from effactor._internal.quoting import error_text, quoted
 from effactor.actors._errors import ActorStopped, AskTimeout
+from effactor.stream_agents._records.outgoing import OutgoingEvent
+from effactor.stream_agents._records.reply_rules import ReplyRules
 from effactor.topics._codecs import ENVELOPE_NAME, Codec, Encoded, TopicEnvelope, encoded_from
 from effactor.topics._errors import Undecodable, Unencodable
 from effactor.topics._topic import Key, Topic, is_reply_topic
 from effactor_interpreters.runtime.interface.losses import Loss
-
-if TYPE_CHECKING:
-    from asyncio import Future, Task
-    from collections.abc import Awaitable, Callable, Mapping
-
-    from effactor.stream_agents._records.outgoing import OutgoingEvent
-    from effactor.stream_agents._records.reply_rules import ReplyRules
-    from effactor_interpreters.runtime.interface.services import Services
+from effactor_interpreters.runtime.interface.services import Services
 
 _HINT: Final = "declare the type of the events with app.topic(..., value_type=...)"
 _REPLY_HINT: Final = f"{_HINT}, and that of the replies with `-> AsyncIterator[...]`"

@@ -10,8 +10,6 @@ sender, so it must not write wherever it is told to.
 - It never goes to a topic with a `Serde`, because a reply is JSON.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from typing import Final, final

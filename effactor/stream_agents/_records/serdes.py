@@ -13,20 +13,18 @@ Rejected: running each call in a thread. That takes longer than most calls do, a
 cannot wait.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from dataclasses import dataclass
 from functools import partial
 from inspect import iscoroutinefunction
-from typing import Any, Final, Literal, TypeAlias, final
+from typing import Any, Final, Literal, final
 
 from effactor._internal.arguments import check_callable, import_optional
 from effactor._internal.quoting import error_text, outlined, quoted
 from effactor.topics._errors import Undecodable, Unencodable
 
-Header: TypeAlias = tuple[str, bytes | None]
+type Header = tuple[str, bytes | None]
 
 _FIRST_PAUSE: Final = 0.1
 _LONGEST_PAUSE: Final = 10.0

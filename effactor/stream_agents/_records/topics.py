@@ -1,11 +1,9 @@
 """`AppTopic`: a topic of an app, or several topics that an agent reads together."""
 
-from __future__ import annotations
-
 from asyncio import Task
 from collections.abc import AsyncIterator
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any, Final, Generic, TypeVar, final, get_origin, override
+from typing import TYPE_CHECKING, Any, Final, final, get_origin, override
 from uuid import uuid4
 
 from effactor._internal.arguments import check_type
@@ -32,9 +30,10 @@ from effactor.stream_agents._records.outgoing import (
 from effactor.stream_agents._records.replies import OpenAsks, with_envelope_support
 from effactor.stream_agents._records.serdes import FieldFormat, Serde
 from effactor.streams._concurrent import merge_runs
-from effactor.streams._running import Running, nothing_to_acknowledge
-from effactor.streams._sources import AwaitSource
+from effactor.streams._running import Acknowledge, Running, nothing_to_acknowledge
+from effactor.streams._sources import AwaitSource, Opened
 from effactor.streams._stream import Stream
+from effactor.topics._broker import Batch
 from effactor.topics._codecs import Codec, TopicEnvelope
 from effactor.topics._errors import Undecodable, Unencodable
 from effactor.topics._metadata import (
@@ -45,21 +44,17 @@ from effactor.topics._metadata import (
     checked_metadata,
 )
 from effactor.topics._topic import Key, Subscription, Topic, topic
+from effactor_interpreters.runtime.interface.consumer_groups import (
+    ConsumerMember,
+    OpenedMessages,
+)
 from effactor_interpreters.runtime.interface.services import Services
 
 if TYPE_CHECKING:
     from effactor import stream_agents
-    from effactor.streams._running import Acknowledge
-    from effactor.streams._sources import Opened
-    from effactor.topics._broker import Batch
-    from effactor_interpreters.runtime.interface.consumer_groups import (
-        ConsumerMember,
-        OpenedMessages,
-    )
 else:
     stream_agents = lazy_module("effactor.stream_agents")
 
-V = TypeVar("V")
 
 _SERDE: Final = 'Serde(serializer, deserializer); for "json", "raw" or "text", set value_type'
 _KEY_SERDE: Final = (
@@ -87,7 +82,7 @@ def _type_of_values(where: str, value_type: Any) -> Any:
 
 
 @final
-class AppTopic(Generic[V]):
+class AppTopic[V]:
     """The result of `app.topic(...)`.
 
     Agents read all its topics. Messages are sent to the first one.
@@ -433,7 +428,7 @@ class AppTopic(Generic[V]):
 
 @final
 @slotted
-class TopicStream(Stream[V]):
+class TopicStream[V](Stream[V]):
     """The stream that `topic.stream()` returns.
 
     If `group` is None, each run of the stream creates its own consumer group.

@@ -1,21 +1,16 @@
 """`AppTables`: the tables that an app declares, with their owners and replicas."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Any, Final, Protocol, final
+from collections.abc import Awaitable, Callable, Mapping
+from typing import Any, Final, Protocol, final
 
 from effactor.stream_agents._loop.attempts import JoinRefused
+from effactor.stream_agents._records.topics import AppTopic
 from effactor.stream_agents._tables.registry import TableRegistry
 from effactor.stream_agents._tables.replicas import TableReplica
 from effactor.stream_agents._tables.restores import Restore
+from effactor.stream_agents._tables.stores import TableDefinition, TableStore
 from effactor.topics._changelog import Changelog, ChangelogPage
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Mapping
-
-    from effactor.stream_agents._records.topics import AppTopic
-    from effactor.stream_agents._tables.stores import TableDefinition, TableStore
-    from effactor_interpreters.runtime.interface.services import Services
+from effactor_interpreters.runtime.interface.services import Services
 
 
 class TableOwner(Protocol):

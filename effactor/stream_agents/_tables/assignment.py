@@ -15,33 +15,33 @@ Invariants:
 - After any other `failure`, no event commits or becomes a dead letter, and the agent ends.
 """
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Awaitable, Callable, Iterable, Mapping
 from functools import partial
 from itertools import islice, starmap
 from sys import maxsize
-from typing import TYPE_CHECKING, Any, Final, final
+from typing import Any, Final, final
 
 from effactor._internal.quoting import outlined, quoted
+from effactor.stream_agents._loop.consumer import EventConsumer
 from effactor.stream_agents._loop.routes import Route, path_of
 from effactor.stream_agents._records.batches import MemberPartition, Position, TakenBatch
 from effactor.stream_agents._records.keys import KeyPlacement, depth_of, event_keys_for
+from effactor.stream_agents._tables.app_tables import AppTables, TableOwner
 from effactor.stream_agents._tables.changes import Changes
 from effactor.stream_agents._tables.drafts import Draft
 from effactor.stream_agents._tables.offsets import ReplayDetector, marks_of
 from effactor.stream_agents._tables.restores import Restore
-from effactor.stream_agents._tables.stores import BEGINNING, TimedStore
+from effactor.stream_agents._tables.stores import (
+    BEGINNING,
+    Entries,
+    TableDefinition,
+    TableStore,
+    TimedStore,
+)
 from effactor.stream_agents._tables.ticks import Tick, TickMember, TickMessage, Ticks
 from effactor.topics._broker import Batch, Output
 from effactor.topics._changelog import Changelog, ChangelogPage
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Iterable, Mapping
-
-    from effactor.stream_agents._loop.consumer import EventConsumer
-    from effactor.stream_agents._tables.app_tables import AppTables, TableOwner
-    from effactor.stream_agents._tables.stores import Entries, TableDefinition, TableStore
 
 _RETRY_DELAY: Final = 1.0  # seconds to wait before retrying a failed restore
 # The number of stored keys that `check_placement` samples to detect a change in how the agent

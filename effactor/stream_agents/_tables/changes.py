@@ -12,30 +12,32 @@ Invariants:
   table.
 """
 
-from __future__ import annotations
-
+from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, Sequence
+from datetime import datetime
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast, final, override
 from uuid import uuid4
 
 from effactor._internal.quoting import one_line, outlined
+from effactor.stream_agents._loop.consumer import EventConsumer
 from effactor.stream_agents._loop.failures import StaleStore
+from effactor.stream_agents._records.batches import Position
 from effactor.stream_agents._records.handling import CURRENT_ATTEMPT, EventAttempt
 from effactor.stream_agents._records.keys import KeyPlacement, depth_of, event_keys_for
 from effactor.stream_agents._tables.drafts import Draft
-from effactor.stream_agents._tables.stores import Entries, TableDefinition, TableStore
+from effactor.stream_agents._tables.stores import (
+    Entries,
+    EventTiming,
+    TableDefinition,
+    TableStore,
+    TimedStore,
+)
 from effactor.topics._broker import Output, StoredDeadLetter
+from effactor.topics._codecs import Encoded
+from effactor.topics._topic import Key
 from effactor_interpreters.runtime.interface.losses import Loss
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, Sequence
-    from datetime import datetime
-
-    from effactor.stream_agents._loop.consumer import EventConsumer
-    from effactor.stream_agents._records.batches import Position
     from effactor.stream_agents._tables.assignment import AssignedTables
-    from effactor.stream_agents._tables.stores import EventTiming, TimedStore
-    from effactor.topics._codecs import Encoded
-    from effactor.topics._topic import Key
 
 _MAX_REASON_LENGTH: Final = 2000  # a dead letter's reason is cut to this many characters
 _SMALL_ENTRY: Final = 200

@@ -11,22 +11,14 @@ Rejected: encoding the values only at the acknowledgement. A value that cannot b
 fail a whole batch, whose events have already replied, instead of the event that produced it.
 """
 
-from __future__ import annotations
-
+from collections.abc import Callable, Iterable, Mapping
 from copy import deepcopy
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar, final
+from typing import Any, Final, NamedTuple, final
 
-from effactor.stream_agents._tables.values import SCALARS, attributes_of, may_be_mutable
+from effactor.stream_agents._tables.stores import Entries, TableStore
+from effactor.stream_agents._tables.values import SCALARS, ValueCodec, attributes_of, may_be_mutable
 from effactor.topics._errors import Undecodable, Unencodable
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Mapping
-
-    from effactor.stream_agents._tables.stores import Entries, TableStore
-    from effactor.stream_agents._tables.values import ValueCodec
-
-K = TypeVar("K")
 
 NO_VALUE: Final[Any] = object()
 """A sentinel for a key that is missing or deleted."""
@@ -178,7 +170,7 @@ class Draft:
                 self._read_whole.add(key)
         return value
 
-    def copies_of(self, keys: Mapping[K, str]) -> dict[K, Any]:
+    def copies_of[K](self, keys: Mapping[K, str]) -> dict[K, Any]:
         """Return `{name: copy of the value of key}` for each `name: key` pair in *keys*.
 
         The result is meant only for reading. If user code changes the dict or its values, the event

@@ -7,23 +7,19 @@ found only on an instance.
 Rejected: searching every value after every event, which takes as long as encoding it.
 """
 
-from __future__ import annotations
-
 import inspect
 from collections import deque
+from collections.abc import Container, Iterator
 from dataclasses import fields, is_dataclass
 from functools import cached_property, lru_cache
 from types import CodeType, FunctionType, MemberDescriptorType
-from typing import TYPE_CHECKING, Any, NamedTuple, cast
+from typing import Any, NamedTuple, cast
 
 from effactor._internal.attributes import members_of
 from effactor._internal.declared import declared_fields
 from effactor._internal.lazy_annotations import annotations_of
 from effactor._internal.quoting import class_of
 from effactor._internal.reader.bytecode import instructions_of, variables_read
-
-if TYPE_CHECKING:
-    from collections.abc import Container, Iterator
 
 
 class LostAttribute(NamedTuple):

@@ -8,20 +8,14 @@ A deployment may change the path from a source partition by adding, renaming or 
 it. The old path is drained before the new path is used, so its source offset applies to both.
 """
 
-from __future__ import annotations
-
 from collections import deque
+from collections.abc import Iterable
 from operator import le
-from typing import TYPE_CHECKING, Final, NamedTuple, final
+from typing import Final, NamedTuple, final
 
 from effactor.stream_agents._loop.routes import Route, format_offsets, parse_offsets
 from effactor.stream_agents._records.keys import MARK
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-
-    from effactor.stream_agents._tables.stores import Entries, TableStore
-
+from effactor.stream_agents._tables.stores import Entries, TableStore
 
 _OFFSETS: Final = f"{MARK}offsets "
 

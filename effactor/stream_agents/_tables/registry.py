@@ -22,26 +22,21 @@ A writer is recorded after its changelog was created. So a missing changelog tha
 have been deleted, and we do not recreate it.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
+from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
-from typing import TYPE_CHECKING, Final, final
+from typing import Final, final
 
+from effactor.stream_agents._loop.consumer import EventConsumer
 from effactor.stream_agents._records.keys import MARK
+from effactor.stream_agents._tables.stores import TableDefinition, TableStore
+from effactor.topics._changelog import Changelog, ChangelogPage
 from effactor.topics._codecs import Encoded
 from effactor.topics._errors import Undecodable
 from effactor.topics._topic import topic
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from effactor.stream_agents._loop.consumer import EventConsumer
-    from effactor.stream_agents._tables.stores import TableDefinition, TableStore
-    from effactor.topics._changelog import Changelog, ChangelogPage
-    from effactor_interpreters.runtime.interface.services import Services
+from effactor_interpreters.runtime.interface.services import Services
 
 _WAIT_FOR_OTHERS: Final = 20
 """Seconds that a starting worker waits for workers with a different `group_by` to disappear.

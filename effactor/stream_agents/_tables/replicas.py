@@ -4,20 +4,16 @@ A replica is complete when the app has started, and may lag from then on. If a p
 restored again, readers use the old store until the new one is complete.
 """
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, Final, final
+from typing import Final, final
 
 from effactor._internal.quoting import quoted
 from effactor.stream_agents._tables.restores import Restore
+from effactor.stream_agents._tables.stores import TableDefinition, TableStore
 from effactor.topics._changelog import Changelog, ChangelogPage
-
-if TYPE_CHECKING:
-    from effactor.stream_agents._tables.stores import TableDefinition, TableStore
-    from effactor_interpreters.runtime.interface.services import Services
+from effactor_interpreters.runtime.interface.services import Services
 
 _RETRY_DELAY: Final = 1.0  # seconds between attempts to read the changelog
 

@@ -1,13 +1,10 @@
 """`Restore`: loads partitions of a changelog into in-memory stores, and reports its progress."""
 
-from __future__ import annotations
+from typing import Final, final
 
-from typing import TYPE_CHECKING, Final, final
-
-if TYPE_CHECKING:
-    from effactor.stream_agents._tables.stores import TableDefinition, TableStore
-    from effactor.topics._changelog import Changelog, ChangelogPage
-    from effactor_interpreters.runtime.interface.services import Services
+from effactor.stream_agents._tables.stores import TableDefinition, TableStore
+from effactor.topics._changelog import Changelog, ChangelogPage
+from effactor_interpreters.runtime.interface.services import Services
 
 _REMAINING: Final = "effactor.table.restore.remaining"
 _LOG_INTERVAL: Final = 5.0  # seconds between progress messages

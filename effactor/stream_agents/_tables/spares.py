@@ -15,8 +15,6 @@ Rejected: keeping the object that the agent has changed. The agent may still hav
 and could then change the table outside an event.
 """
 
-from __future__ import annotations
-
 from typing import Final, final
 
 _CAPACITY: Final = 2**18  # in bytes of JSON; the newest spare may exceed it

@@ -12,10 +12,9 @@ Invariants:
 - A store is used only by events from the assignment epoch for which it was restored.
 """
 
-from __future__ import annotations
-
 import json
 from abc import ABC, abstractmethod
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from datetime import datetime
 from functools import partial
@@ -31,19 +30,17 @@ from effactor.stream_agents._records.keys import (
     table_key,
 )
 from effactor.stream_agents._tables.spares import Spares
+from effactor.stream_agents._tables.values import ValueCodec
+from effactor.topics._changelog import Changelog
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Mapping
-
     from effactor.stream_agents._tables.changes import Changes
     from effactor.stream_agents._tables.drafts import Draft
-    from effactor.stream_agents._tables.values import ValueCodec
-    from effactor.topics._changelog import Changelog
 
-Entries: TypeAlias = dict[str, bytes | None]
+type Entries = dict[str, bytes | None]
 """Changes to a store: encoded values by changelog key. A value of None deletes the key."""
 
-Now: TypeAlias = "Callable[[], datetime]"
+Now: TypeAlias = "Callable[[], datetime]"  # noqa: UP040
 
 CHANGED_AT: Final = b"@"
 """The prefix of an entry that includes the time of its last change: `@<time> <JSON>`.

@@ -6,24 +6,16 @@ to have the key. Otherwise a program could work with one worker and fail with tw
 reads from its replica instead.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, MutableMapping
-from typing import TYPE_CHECKING, Any, TypeVar, final, overload, override
+from typing import Any, final, overload, override
 
 from effactor.stream_agents._loop.failures import NotInEvent
 from effactor.stream_agents._records.handling import active_attempt
 from effactor.stream_agents._tables.app_tables import AppTables
 from effactor.stream_agents._tables.changes import Changes, current_changes
 from effactor.stream_agents._tables.drafts import NO_VALUE, Draft
-from effactor.stream_agents._tables.stores import TableDefinition
-
-if TYPE_CHECKING:
-    from effactor.stream_agents._tables.replicas import TableReplica
-    from effactor.stream_agents._tables.stores import TableStore
-
-V = TypeVar("V")
-W = TypeVar("W")
+from effactor.stream_agents._tables.replicas import TableReplica
+from effactor.stream_agents._tables.stores import TableDefinition, TableStore
 
 
 class BaseTable:
@@ -135,7 +127,7 @@ def _replica_draft(store: TableStore, changes: Changes | None) -> Draft:
 
 
 @final
-class Table(BaseTable, MutableMapping[Any, V]):
+class Table[V](BaseTable, MutableMapping[Any, V]):
     """A table of values by key. `app.Table(...)` and `app.GlobalTable(...)` create it.
 
     A key is a string, an integer, a tuple or a model. The table's agent uses it while it handles an
@@ -224,7 +216,7 @@ class Table(BaseTable, MutableMapping[Any, V]):
     @overload
     def get(self, key: Any, default: None = None) -> V | None: ...
     @overload
-    def get(self, key: Any, default: V | W) -> V | W: ...
+    def get[W](self, key: Any, default: V | W) -> V | W: ...
     @override
     def get(self, key: Any, default: Any = None) -> Any:
         """Return the value of a key, or *default* if it is missing.
@@ -236,7 +228,7 @@ class Table(BaseTable, MutableMapping[Any, V]):
     @overload
     def pop(self, key: Any) -> V: ...
     @overload
-    def pop(self, key: Any, default: V | W) -> V | W: ...
+    def pop[W](self, key: Any, default: V | W) -> V | W: ...
     @override
     def pop(self, key: Any, default: Any = NO_VALUE) -> Any:
         """Remove a key and return its value. If it is missing, return *default* or raise."""

@@ -5,27 +5,21 @@ between two events, and is retried with pauses when `on_window_close` fails. In 
 entries that are paired with None follow the tick in the same batch, each as a separate event.
 """
 
-from __future__ import annotations
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from typing import Any, NamedTuple, cast, final, override
 
-from typing import TYPE_CHECKING, Any, NamedTuple, cast, final, override
-
+from effactor.stream_agents._loop.consumer import EventConsumer
+from effactor.stream_agents._records.batches import TakenBatch
 from effactor.stream_agents._records.decoding import SKIPPED
-from effactor.topics._broker import Batch
+from effactor.stream_agents._tables.changes import Changes
+from effactor.topics._broker import Batch, Output
+from effactor.topics._topic import Key, Subscription
+from effactor_interpreters.runtime.interface.consumer_groups import (
+    ConsumerMember,
+    FailedAttempts,
+)
 from effactor_interpreters.runtime.interface.losses import Loss
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Mapping, Sequence
-
-    from effactor.stream_agents._loop.consumer import EventConsumer
-    from effactor.stream_agents._records.batches import TakenBatch
-    from effactor.stream_agents._tables.changes import Changes
-    from effactor.topics._broker import Output
-    from effactor.topics._topic import Key, Subscription
-    from effactor_interpreters.runtime.interface.consumer_groups import (
-        ConsumerMember,
-        FailedAttempts,
-    )
-    from effactor_interpreters.runtime.interface.services import Services
+from effactor_interpreters.runtime.interface.services import Services
 
 
 @final

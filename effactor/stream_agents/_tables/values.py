@@ -4,8 +4,6 @@ If a value has details that JSON does not show, they follow its JSON after `DETA
 other modules of tables treat both together as the JSON of the value.
 """
 
-from __future__ import annotations
-
 import json
 import pickle
 from dataclasses import fields

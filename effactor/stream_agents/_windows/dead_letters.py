@@ -5,8 +5,6 @@ agent's last topic. The consumer then calls `on_window_close`, and the agent's f
 the message.
 """
 
-from __future__ import annotations
-
 import json
 from dataclasses import dataclass
 from datetime import datetime

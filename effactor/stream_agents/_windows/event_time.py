@@ -1,14 +1,13 @@
 """`EventTimeStore`: tracks the watermark for one partition of a windowed table or a join."""
 
-from __future__ import annotations
-
 from abc import abstractmethod
 from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
-from typing import TYPE_CHECKING, Final, final, override
+from typing import Final, final, override
 
 from effactor.stream_agents._loop.failures import WrongTime
 from effactor.stream_agents._records.keys import MARK
+from effactor.stream_agents._tables.changes import Changes
 from effactor.stream_agents._tables.stores import (
     Entries,
     EventTiming,
@@ -17,11 +16,7 @@ from effactor.stream_agents._tables.stores import (
     TimedStore,
 )
 from effactor.streams._event_fields import as_datetime
-
-if TYPE_CHECKING:
-    from effactor.stream_agents._tables.changes import Changes
-    from effactor.topics._changelog import Changelog
-
+from effactor.topics._changelog import Changelog
 
 NEVER: Final = datetime.min.replace(tzinfo=UTC)
 

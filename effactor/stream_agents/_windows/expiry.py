@@ -1,11 +1,11 @@
 """`Expiring`: the store of a table whose keys expire."""
 
-from __future__ import annotations
-
 from collections import OrderedDict
 from itertools import islice
-from typing import TYPE_CHECKING, Final, final, override
+from typing import Final, final, override
 
+from effactor.stream_agents._tables.changes import Changes
+from effactor.stream_agents._tables.drafts import Draft
 from effactor.stream_agents._tables.stores import (
     CHANGED_AT,
     Entries,
@@ -13,12 +13,7 @@ from effactor.stream_agents._tables.stores import (
     TableDefinition,
     TimedStore,
 )
-
-if TYPE_CHECKING:
-    from effactor.stream_agents._tables.changes import Changes
-    from effactor.stream_agents._tables.drafts import Draft
-    from effactor.topics._changelog import Changelog
-
+from effactor.topics._changelog import Changelog
 
 _MAX_DATED_PER_TICK: Final = 1000
 """When `expires=` is added to an existing table, its stored keys have no timestamps. Each cleanup

@@ -4,12 +4,10 @@ The latest event time closes windows, not the system clock. So old events are in
 when they are processed again.
 """
 
-from __future__ import annotations
-
+from collections.abc import Callable
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 from typing import (
-    TYPE_CHECKING,
     Any,
     Final,
     final,
@@ -17,10 +15,6 @@ from typing import (
 
 from effactor._internal.arguments import Duration, in_seconds
 from effactor.streams._event_fields import EPOCH, MAX_DURATION, Field, field_getter
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
 
 _MAX_WINDOWS_PER_EVENT: Final = 1000
 

@@ -1,20 +1,16 @@
 """`ResentWindows`: retries `on_window_close` when an operator resends a window's dead letter."""
 
-from __future__ import annotations
-
 from functools import partial
-from typing import TYPE_CHECKING, Any, cast, final
+from typing import Any, cast, final
 
+from effactor.stream_agents._loop.consumer import EventConsumer
+from effactor.stream_agents._records.batches import TakenBatch
 from effactor.stream_agents._records.decoding import SKIPPED
+from effactor.stream_agents._tables.assignment import AssignedTables
+from effactor.stream_agents._tables.changes import Changes
+from effactor.stream_agents._tables.stores import TableDefinition
 from effactor.stream_agents._windows.dead_letters import ClosedWindow
-
-if TYPE_CHECKING:
-    from effactor.stream_agents._loop.consumer import EventConsumer
-    from effactor.stream_agents._records.batches import TakenBatch
-    from effactor.stream_agents._tables.assignment import AssignedTables
-    from effactor.stream_agents._tables.changes import Changes
-    from effactor.stream_agents._tables.stores import TableDefinition
-    from effactor.stream_agents._windows.store import Windowed
+from effactor.stream_agents._windows.store import Windowed
 
 
 @final

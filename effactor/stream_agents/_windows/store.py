@@ -7,39 +7,29 @@ partition. So they happen once, whichever worker has the partition. If no event 
 Each window of a key has its own entry, so an event costs the same however many windows are open.
 """
 
-from __future__ import annotations
-
 import json
+from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from datetime import datetime
 from functools import partial
 from inspect import isawaitable
-from typing import TYPE_CHECKING, Final, NamedTuple, TypeVar, final, override
+from typing import Final, NamedTuple, final, override
 
 from effactor._internal.quoting import outlined, quoted
 from effactor.stream_agents._loop.failures import EntryFailed
 from effactor.stream_agents._records.keys import MARK, key_text
-from effactor.stream_agents._tables.changes import FailedEntry
+from effactor.stream_agents._tables.changes import Changes, FailedEntry
+from effactor.stream_agents._tables.drafts import Draft
+from effactor.stream_agents._tables.stores import (
+    Entries,
+    EventTiming,
+    Now,
+    TableDefinition,
+)
 from effactor.stream_agents._windows.dead_letters import ClosedWindow
 from effactor.stream_agents._windows.event_time import NEVER, EventTimeStore
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping
-
-    from effactor.stream_agents._tables.changes import Changes
-    from effactor.stream_agents._tables.drafts import Draft
-    from effactor.stream_agents._tables.stores import (
-        Entries,
-        EventTiming,
-        Now,
-        TableDefinition,
-    )
-    from effactor.stream_agents._windows.kinds import Windows
-    from effactor.topics._changelog import Changelog
-
-Outer = TypeVar("Outer")
-Inner = TypeVar("Inner")
-
+from effactor.stream_agents._windows.kinds import Windows
+from effactor.topics._changelog import Changelog
 
 _OLDEST_OPEN_KEY: Final = f"{MARK}open"  # the metadata key for the start of the oldest open window
 _WINDOWS: Final = f"{MARK}windows"  # the metadata key for the window size and step
@@ -273,7 +263,7 @@ class Windowed(EventTimeStore):
             await result
 
 
-def _remove(index: dict[Outer, dict[Inner, str]], outer: Outer, inner: Inner) -> None:
+def _remove[Outer, Inner](index: dict[Outer, dict[Inner, str]], outer: Outer, inner: Inner) -> None:
     del index[outer][inner]
     if not index[outer]:
         del index[outer]

@@ -1,10 +1,8 @@
 """`WindowedTable`: a table with a value for each key and window of time."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterator
 from datetime import datetime
-from typing import TYPE_CHECKING, Any, Generic, NoReturn, TypeVar, cast, final, override
+from typing import TYPE_CHECKING, Any, NoReturn, cast, final, override
 
 from effactor._internal.quoting import outlined
 from effactor.stream_agents._tables.drafts import Draft
@@ -12,12 +10,9 @@ from effactor.stream_agents._tables.table import BaseTable
 from effactor.stream_agents._tables.values import may_be_mutable
 from effactor.stream_agents._windows.store import Windowed
 
-V = TypeVar("V")
-W = TypeVar("W")
-
 
 @final
-class WindowValues(dict[datetime, V]):
+class WindowValues[V](dict[datetime, V]):
     """A key's value in each window of an event, as a dict keyed by the window's start time.
 
     Its values may be changed in place. To replace them, assign the result of `map` to the table.
@@ -46,7 +41,7 @@ class WindowValues(dict[datetime, V]):
         # By default, copying a dict subclass uses `__setitem__`, which this class forbids.
         return WindowValues, (dict(self),)
 
-    def map(self, function: Callable[[V], W]) -> WindowValues[W]:
+    def map[W](self, function: Callable[[V], W]) -> WindowValues[W]:
         """Return new values, with *function* applied to the value in each window."""
         return WindowValues({start: function(value) for start, value in self.items()})
 
@@ -61,7 +56,7 @@ class WindowValues(dict[datetime, V]):
 
 
 @final
-class WindowedTable(BaseTable, Collection[Any], Generic[V]):
+class WindowedTable[V](BaseTable, Collection[Any]):
     """A table of values by key and time window. `app.Table(..., windows=...)` creates it.
 
     `table[key]` contains the values in the windows of the current event, and `table[key] += 1`

@@ -19,20 +19,15 @@ partition, so nobody would send its records. Also rejected: a plain timeout, whi
 events in a backlog late.
 """
 
-from __future__ import annotations
-
 import asyncio
-from typing import TYPE_CHECKING, Final
+from datetime import datetime
+from typing import Final
 
 from effactor._internal.quoting import quoted
+from effactor.stream_agents._loop.consumer import EventConsumer
+from effactor.stream_agents._tables.assignment import AssignedTables
 from effactor.stream_agents._windows.event_time import Clock, EventTimeStore
-
-if TYPE_CHECKING:
-    from datetime import datetime
-
-    from effactor.stream_agents._loop.consumer import EventConsumer
-    from effactor.stream_agents._tables.assignment import AssignedTables
-    from effactor.topics._broker import Group
+from effactor.topics._broker import Group
 
 _IDLE_TIMEOUT: Final = 1.0
 """A source is considered idle after this many seconds without an event."""

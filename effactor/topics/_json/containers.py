@@ -1,9 +1,8 @@
 """JSON converters ("shapes") for lists, sets, tuples, dicts, results and constrained types."""
 
-from __future__ import annotations
-
 from collections import defaultdict, deque
-from typing import TYPE_CHECKING, Annotated, Any, NamedTuple, override
+from collections.abc import Callable, Collection, Mapping, Sequence
+from typing import Annotated, Any, NamedTuple, override
 
 from effactor.topics._json.scalars import Undeclared
 from effactor.topics._json.shape import (
@@ -18,9 +17,6 @@ from effactor.topics._json.shape import (
     parse,
     serialize,
 )
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Collection, Mapping, Sequence
 
 
 class Array(WithContent):

@@ -5,23 +5,18 @@ reading runs no code of the user. The test takes a third of the time of decoding
 may be false for any value, which `_details` then compares with a decoded copy.
 """
 
-from __future__ import annotations
-
+from collections.abc import Callable
 from datetime import UTC, date, datetime
 from decimal import Decimal
 from types import MemberDescriptorType, NoneType
-from typing import TYPE_CHECKING, Any, Final, final
+from typing import Any, Final, final
 from uuid import UUID
 
 from effactor._internal.attributes import attribute_in_source, members_of, slots_of
 from effactor._internal.quoting import class_of
 from effactor.topics._json import containers, records, scalars
+from effactor.topics._json.shape import Shape
 from effactor.topics._json.unions import Union
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor.topics._json.shape import Shape
 
 # What must hold for a scalar besides its class.
 _SCALARS: Final[dict[type[Any], str]] = {

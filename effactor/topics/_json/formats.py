@@ -1,15 +1,13 @@
 """`Formats`: picks the JSON converter ("shape") for an annotation, or a faster library codec."""
 
-from __future__ import annotations
-
 import sys
 import typing
 from collections import Counter, OrderedDict, abc, defaultdict, deque
+from collections.abc import Callable, Collection, Mapping
 from enum import Enum
 from functools import cached_property
 from types import NoneType, UnionType
 from typing import (
-    TYPE_CHECKING,
     Annotated,
     Any,
     Final,
@@ -34,18 +32,14 @@ from effactor._internal.standard_types import FROZENDICT, UNWRAP
 from effactor._internal.type_aliases import unaliased
 from effactor.actors._methods import is_method_message
 from effactor.programs._type_hints import arguments_of
+from effactor.topics._codecs import Conversion
 from effactor.topics._json import containers, pydantic_types, records, scalars
 from effactor.topics._json.containers import Variant
 from effactor.topics._json.exact import exact_test
 from effactor.topics._json.former_fields import FormerKeySearch
 from effactor.topics._json.shape import Data, Shape, all_shapes, msgspec, parse, serialize
 from effactor.topics._json.unions import Union
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Collection, Mapping
-
-    from effactor.topics._codecs import Conversion
-    from effactor.topics._renames import Renames
+from effactor.topics._renames import Renames
 
 _QUALIFIERS: Final = (Final, Required, NotRequired, ReadOnly)
 # Maps each collection type in an annotation to the concrete class that decoding produces.

@@ -10,11 +10,10 @@ Plain JSON says less than a store does:
   also look for the spellings that msgspec's `rename` and pydantic's alias generators offer.
 """
 
-from __future__ import annotations
-
+from collections.abc import Collection
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
+from typing import Any, Final, NamedTuple, final
 
 from effactor._internal.declared import NO_DEFAULT, declared_fields
 from effactor.topics._json.shape import (
@@ -26,12 +25,7 @@ from effactor.topics._json.shape import (
     kind_of,
     with_floats,
 )
-from effactor.topics._renames import RefusedChange, StoredField, updated_spelling
-
-if TYPE_CHECKING:
-    from collections.abc import Collection
-
-    from effactor.topics._renames import FieldChanges
+from effactor.topics._renames import FieldChanges, RefusedChange, StoredField, updated_spelling
 
 SPELLING_KEY: Final = "$call"
 """The key under which the message of an `@actormethod` has the spelling of its arguments."""

@@ -3,12 +3,11 @@
 This module never imports pydantic: if one of these types occurs, pydantic is already loaded.
 """
 
-from __future__ import annotations
-
 import sys
+from collections.abc import Collection
 from contextlib import suppress
 from functools import cached_property
-from typing import TYPE_CHECKING, Any, override
+from typing import Any, override
 
 from effactor.topics._json.former_fields import FormerKeySearch, JsonField
 from effactor.topics._json.records import WithFields
@@ -24,9 +23,6 @@ from effactor.topics._json.shape import (
     serialize,
     with_floats,
 )
-
-if TYPE_CHECKING:
-    from collections.abc import Collection
 
 
 class PydanticModel(WithFields):

@@ -1,11 +1,10 @@
 """JSON converters ("shapes") for dataclasses, attrs, structs, named tuples and typed dicts."""
 
-from __future__ import annotations
-
 import sys
 from abc import abstractmethod
+from collections.abc import Callable, Collection
 from functools import cached_property
-from typing import TYPE_CHECKING, Any, get_args, get_origin, get_type_hints, override
+from typing import Any, get_args, get_origin, get_type_hints, override
 
 from effactor._internal.attributes import ATTRS_HASH, caches_hash
 from effactor._internal.declared import NO_DEFAULT, DeclaredField, declared_fields
@@ -17,11 +16,7 @@ from effactor.programs._type_hints import arguments_of
 from effactor.topics._json.former_fields import SPELLING_KEY, FormerKeys, JsonField
 from effactor.topics._json.scalars import Undeclared
 from effactor.topics._json.shape import Data, EffactorShape, Shape, check_kind, convert_at, msgspec
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Collection
-
-    from effactor.topics._renames import Renames
+from effactor.topics._renames import Renames
 
 
 class WithFields(Shape):

@@ -1,15 +1,15 @@
 """JSON converters ("shapes") for numbers, text, dates, enums and types with custom functions."""
 
-from __future__ import annotations
-
 import math
+from collections.abc import Callable, Collection
 from datetime import date, datetime, time, timedelta, timezone
 from decimal import Decimal
+from enum import Enum
 from fractions import Fraction
 from operator import attrgetter, methodcaller
 from pathlib import Path, PurePath
 from types import NoneType
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, get_args, override
+from typing import Any, Final, NamedTuple, get_args, override
 from uuid import UUID
 from zoneinfo import ZoneInfo
 
@@ -30,10 +30,6 @@ from effactor.topics._json.shape import (
     with_floats,
 )
 from effactor.topics._reasons import NO_SENTINELS
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Collection
-    from enum import Enum
 
 # The first match wins, so a subclass must come before its base class, as `bool` before `int`.
 SCALARS: Final = (

@@ -1,23 +1,20 @@
 """`Shape`: the interface for converting one type to and from JSON data, with shared helpers."""
 
-from __future__ import annotations
-
 import json
 from abc import ABC, abstractmethod
+from collections.abc import Callable, Collection, Iterator
 from decimal import Decimal
 from functools import cached_property
 from importlib import import_module
 from types import NoneType
-from typing import TYPE_CHECKING, Any, Final, TypeAlias, cast, override
+from typing import TYPE_CHECKING, Any, Final, cast, override
 
 from effactor._internal.quoting import error_text
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Collection, Iterator
-
     from effactor.topics._json.former_fields import FormerKeys
 
-Data: TypeAlias = Any
+type Data = Any
 """JSON data: None, bool, int, float, str, and lists and dicts of these.
 
 `parse` returns non-integer numbers as `Decimal`, so that `Decimal` fields lose no digits.

@@ -1,7 +1,5 @@
 """`SignalType`: validates and converts a signal's value to the type that a wait declares."""
 
-from __future__ import annotations
-
 from types import NoneType
 from typing import Any, Final, final, get_origin
 

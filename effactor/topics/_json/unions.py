@@ -5,20 +5,16 @@ with fields gets one more key, `{"$type": "Card", "number": "4242"}`. Other data
 `{"$type": "UUID", "$value": "..."}`. None, booleans, numbers and strings are never tagged.
 """
 
-from __future__ import annotations
-
 from collections import Counter
+from collections.abc import Collection, Mapping
 from contextvars import ContextVar
 from types import NoneType
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, override
+from typing import Any, Final, NamedTuple, override
 
 from effactor._internal.quoting import outlined
 from effactor.topics._json.records import DictWithTypes, WithFields
 from effactor.topics._json.scalars import Literals
 from effactor.topics._json.shape import Data, Shape, kind_of
-
-if TYPE_CHECKING:
-    from collections.abc import Collection, Mapping
 
 TYPE: Final = "$type"
 VALUE: Final = "$value"

@@ -1,7 +1,5 @@
 """`MemoryChangelog`: the changelog of a table in a `MemoryBroker`."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Final, final
 

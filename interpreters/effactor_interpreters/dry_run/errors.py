@@ -1,7 +1,5 @@
 """The error of a dry run that lacks an answer."""
 
-from __future__ import annotations
-
 from typing import override
 
 from effactor._internal.errors import EffactorError

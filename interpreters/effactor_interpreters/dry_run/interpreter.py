@@ -4,8 +4,6 @@ It follows the BehaviorTestKit of Pekko, which runs a behavior without an actor 
 returns what it would have done, as values.
 """
 
-from __future__ import annotations
-
 import sys
 from collections import Counter, deque
 from collections.abc import Generator, Mapping

@@ -10,11 +10,10 @@ Rejected: running a skipped cleanup to see its steps. That would run the user's 
 the program has not taken.
 """
 
-from __future__ import annotations
-
 import math
+from collections.abc import Iterable
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 from effactor._internal.module_names import is_effactor_module, public_module
 from effactor._internal.quoting import class_of, one_line, showing_text
@@ -58,9 +57,6 @@ from effactor.programs._structure import (
     render,
 )
 from effactor.traces._record import seconds
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
 
 _WIDTH: Final = 300  # the maximum length of a description
 _MAX_STEPS: Final = 4  # how many steps of a sequence, or branches of a group, we name

@@ -10,19 +10,13 @@ Invariants:
   `MAX_DEPTH` boxes, sections lose their headings.
 """
 
-from __future__ import annotations
-
+from collections.abc import Sized
 from dataclasses import dataclass, field
 from itertools import count
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
-from effactor.traces._shape import GROUPS, Section
+from effactor.traces._shape import GROUPS, Ending, Section, SectionKind
 from effactor_interpreters.dry_run.outline import outline
-
-if TYPE_CHECKING:
-    from collections.abc import Sized
-
-    from effactor.traces._shape import Ending, SectionKind
 
 MAX_DEPTH: Final = 32
 """How many boxes are drawn inside of each other."""

@@ -7,12 +7,11 @@ Invariant: a fiber evaluates exactly as many nodes as a plain fiber. Fibers take
 number, so one more node could change the order of the records.
 """
 
-from __future__ import annotations
-
 import math
+from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING, Any, ClassVar, Final, TypeAlias, final, override
+from typing import Any, ClassVar, Final, final, override
 
 from effactor._internal.quoting import class_of
 from effactor.coordination._limit import WithinLimit
@@ -39,31 +38,23 @@ from effactor.programs._program import (
 from effactor.programs._resources import AcquireRelease, Bracket, Finalize
 from effactor.programs._retries import RetryAttempt
 from effactor.traces._record import seconds
-from effactor.traces._shape import CONCURRENT
+from effactor.traces._shape import CONCURRENT, SectionKind
 from effactor_interpreters.dry_run.outline import handler_of, label_of
-from effactor_interpreters.dry_run.sections import MAX_KEPT
+from effactor_interpreters.dry_run.sections import MAX_KEPT, OpenSection, Sections
 from effactor_interpreters.fibers.attempts import FINALIZER
 from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.fibers.fork_and_join import FORKS
-from effactor_interpreters.fibers.frames import FLATMAP, SPAN, begin_part
+from effactor_interpreters.fibers.frames import FLATMAP, SPAN, Entries, Frame, begin_part
 from effactor_interpreters.fibers.in_place import IN_PLACE
 from effactor_interpreters.fibers.outcomes import FAILURE, INTERRUPT, SUCCESS
-from effactor_interpreters.fibers.parallel import group_of, number_of
+from effactor_interpreters.fibers.owner import FiberOwner
+from effactor_interpreters.fibers.parallel import BranchGroup, group_of, number_of
 from effactor_interpreters.fibers.timeouts import TimeoutWait
 
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor.traces._shape import SectionKind
-    from effactor_interpreters.dry_run.sections import OpenSection, Sections
-    from effactor_interpreters.fibers.frames import Entries, Frame
-    from effactor_interpreters.fibers.owner import FiberOwner
-    from effactor_interpreters.fibers.parallel import BranchGroup
-
-_Entered: TypeAlias = "tuple[Any, Frame]"
+type _Entered = tuple[Any, Frame]
 """The next node to evaluate, and the new stack of frames."""
 
-_Table: TypeAlias = "dict[type[Any], Callable[[Any, Any], Any]]"
+type _Table = dict[type[Any], Callable[[Any, Any], Any]]
 
 _SECOND_ATTEMPT: Final = 2
 _EXPIRED: Final = " (expired)"

@@ -10,8 +10,6 @@ Rejected: giving those refs an incarnation. They would no longer equal `ActorRef
 users write in the keys of `answers`. So a ref's binding identifies its actor instead.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from effactor.actors._ref import ActorRef, Unbound, UnboundVirtual

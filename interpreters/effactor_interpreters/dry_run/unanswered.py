@@ -1,15 +1,12 @@
 """A step whose answer is `never()`. It waits until a timeout or a race ends it."""
 
-from __future__ import annotations
-
+from collections.abc import Callable
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, final
 
 from effactor.programs._program import Program
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
     from effactor_interpreters.fibers.timer_handle import TimerHandle
 
 

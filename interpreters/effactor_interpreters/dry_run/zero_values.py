@@ -1,19 +1,17 @@
 """The zero value of a type, which an operation returns in a dry run if it has no stub."""
 
-from __future__ import annotations
-
 import inspect
 import types
 import typing
 from annotationlib import Format
 from collections import abc, deque
-from collections.abc import Awaitable
+from collections.abc import Awaitable, Callable
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
 from enum import Enum
 from fractions import Fraction
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, Literal
+from typing import Any, Final, Literal
 from uuid import UUID
 
 from returns.future import Future, FutureResult
@@ -29,10 +27,6 @@ from effactor.actors._ref import ActorRef
 from effactor.programs._program import Program
 from effactor_interpreters.fibers.outcomes import Marker
 from effactor_interpreters.fibers.synchronous import EPOCH
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
 
 _CONTAINERS_OF_DECORATORS: Final[dict[str, Any]] = {
     "returns.result.safe": Success,

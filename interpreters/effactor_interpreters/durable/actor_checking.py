@@ -12,10 +12,9 @@ Invariants:
   Replies are kept until somebody prunes them.
 """
 
-from __future__ import annotations
-
 import sys
 from collections import Counter
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 from functools import cached_property
 from types import ModuleType
@@ -25,20 +24,17 @@ from effactor._internal.quoting import class_of, quoted
 from effactor.topics._codecs import Codec, Encoded
 from effactor.topics._errors import Undecodable
 from effactor.topics._topic import Topic
-from effactor_interpreters.durable.records.programs import ProgramCall
+from effactor_interpreters.durable.records.programs import ProgramCall, Programs
 from effactor_interpreters.runtime.outbox.receivers import _StoredPublish, _StoredStart
 from effactor_interpreters.runtime.persistence.encoding import Encoding, encoding_of
 from effactor_interpreters.runtime.persistence.service_check import _persistent_classes
 from effactor_interpreters.storage.records import record_from
 from effactor_interpreters.storage.value_scan import Noun, StoredValue, all_values
+from effactor_interpreters.storage.values import Values
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
-
     from effactor_interpreters.durable.machine.environment import Environment
-    from effactor_interpreters.durable.records.programs import Programs
     from effactor_interpreters.storage.database import Database
-    from effactor_interpreters.storage.values import Values
 
 _MOST_LISTED: Final = 50  # how many reasons and unknown persistent names we tell apart
 _OTHER_KINDS: Final = "other classes"

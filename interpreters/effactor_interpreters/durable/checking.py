@@ -3,16 +3,21 @@
 `step_checking` adds what repeated steps read, and `actor_checking` the values of persistent actors.
 """
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Callable
 from typing import TYPE_CHECKING, final, override
 
 from effactor._internal.quoting import quoted
 from effactor.programs._errors import RunStuck
 from effactor.topics._errors import Undecodable
 from effactor_interpreters.durable.actor_checking import CheckedActors, check_actors
-from effactor_interpreters.durable.engine import check_open_steps, replay_cooperatively
+from effactor_interpreters.durable.engine import (
+    Engine,
+    PendingRound,
+    RunSnapshot,
+    check_open_steps,
+    replay_cooperatively,
+)
 from effactor_interpreters.durable.machine.held_exceptions import CodeMismatch, RunRaised
 from effactor_interpreters.durable.machine.python_cleanup import RefusedBlock, cleanup_steps_from
 from effactor_interpreters.durable.machine.state_machine import Machine
@@ -26,9 +31,6 @@ from effactor_interpreters.durable.shortened_timeouts import shortened_timeout
 from effactor_interpreters.durable.step_checking import StepChecker, repeated_steps
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor_interpreters.durable.engine import Engine, PendingRound, RunSnapshot
     from effactor_interpreters.durable.machine.environment import Environment
     from effactor_interpreters.storage.store import Store
 

@@ -11,13 +11,11 @@ Invariants:
 * A simulation leaves no state in the client, because the client outlives the simulation.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncGenerator, Awaitable, Callable, Generator, Iterable, Mapping
 from datetime import datetime
 from os import PathLike
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar, cast, final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast, final
 
 from effactor._internal.arguments import Duration, check_type, seconds
 from effactor._internal.context_managers import asynccontextmanager
@@ -48,7 +46,6 @@ if TYPE_CHECKING:
 else:
     temporal_client = lazy_module("temporalio.client")
 
-A = TypeVar("A")
 
 # The size of a client's database connection pool. It is small, because a web server has many
 # processes, and each makes only short calls.
@@ -195,7 +192,7 @@ class DurableClient:
         within = None if connection is None else user_connection("start", connection, caller)
         self._call("start", lambda each: each.start(program, id=id, connection=within), caller)
 
-    def run(
+    def run[A](
         self,
         program: Program[A | Again, Any, Any],
         *,
@@ -419,14 +416,14 @@ class DurableClient:
         if self._thread.is_simulated:
             Programs(name, self._target().programs, Values()).check_has(name, program)
 
-    def _call_about(self, name: str, run: str, call: Callable[[Durable], Awaitable[A]]) -> A:
+    def _call_about[A](self, name: str, run: str, call: Callable[[Durable], Awaitable[A]]) -> A:
         """Make a call that concerns one existing run.
 
         The Django client overrides this to handle runs whose start is not committed yet.
         """
         return self._call(name, call)
 
-    def _call(
+    def _call[A](
         self, name: str, call: Callable[[Durable], Awaitable[A]], caller: CallerThread | None = None
     ) -> A:
         if is_on_a_loop():
@@ -503,7 +500,7 @@ class _LatestSession:
         self.latest = None
 
 
-def _with_small_pool(where: A) -> A | str:
+def _with_small_pool[A](where: A) -> A | str:
     if not isinstance(where, str) or not where.startswith("postgresql:") or "pool_size=" in where:
         return where
     return f"{where}{'&' if '?' in where else '?'}pool_size={_POOL_SIZE}"
@@ -513,7 +510,7 @@ async def _result_within(durable: Durable, run: str, limit: float | None) -> obj
     return await _within(durable.result(run), limit, f"the run {quoted(run)} has not ended")
 
 
-async def _within(waiting: Awaitable[A], limit: float | None, complaint: str) -> A:
+async def _within[A](waiting: Awaitable[A], limit: float | None, complaint: str) -> A:
     deadline = asyncio.timeout(limit)
     try:
         async with deadline:

@@ -1,7 +1,5 @@
 """`Engine`: stores and performs the runs of a `Durable`, either on SQL or on Temporal."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import re
@@ -15,13 +13,14 @@ from effactor._internal.shown_errors import without_secrets
 from effactor.actors._errors import AskFailed
 from effactor.programs._signals import is_reserved
 from effactor.topics._errors import Undecodable
-from effactor_interpreters.durable.performing.performer import LOG
+from effactor_interpreters.durable.performing.performer import LOG, Performer
 from effactor_interpreters.durable.performing.run_steps import EngineStep
-from effactor_interpreters.durable.records.events import LISTED_WAITS, State
+from effactor_interpreters.durable.records.events import LISTED_WAITS, JournalEvent, State
 from effactor_interpreters.durable.records.plain_json import StoredValue
+from effactor_interpreters.durable.records.steps import DurableStep, JournalName
 from effactor_interpreters.fibers.context.variables import using_values
 from effactor_interpreters.fibers.synchronous import error_of
-from effactor_interpreters.storage.values import shown
+from effactor_interpreters.storage.values import Values, shown
 
 if TYPE_CHECKING:
     from effactor_interpreters.durable.machine.held_exceptions import (
@@ -29,16 +28,12 @@ if TYPE_CHECKING:
         Repair,
     )
     from effactor_interpreters.durable.machine.state_machine import Machine
-    from effactor_interpreters.durable.performing.performer import Performer
     from effactor_interpreters.durable.performing.permits import LimitWaits
     from effactor_interpreters.durable.pruning import Pruned
-    from effactor_interpreters.durable.records.events import JournalEvent
     from effactor_interpreters.durable.records.inbox_messages import StoredMessage
     from effactor_interpreters.durable.records.programs import ProgramCall
-    from effactor_interpreters.durable.records.steps import DurableStep, JournalName
     from effactor_interpreters.storage.store import Store
     from effactor_interpreters.storage.user_connections import UserConnection
-    from effactor_interpreters.storage.values import Values
 
 
 # Decoding these types can take quadratic time, because it may divide huge numbers or insert many

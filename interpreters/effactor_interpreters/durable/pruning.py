@@ -15,17 +15,14 @@ Invariants:
 * We read the runs before we delete. A step that begins in between has only young replies.
 """
 
-from __future__ import annotations
-
 import math
+from collections.abc import AsyncIterable
 from typing import TYPE_CHECKING, NamedTuple
 
 from effactor._internal.quoting import quoted
 from effactor._internal.unix_time import utc_datetime
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterable
-
     from effactor_interpreters.storage.store import Store
 
 

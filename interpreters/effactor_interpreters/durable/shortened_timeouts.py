@@ -8,8 +8,6 @@ We report a timer only if the deploy is the cause. A timer that the old code has
 too, as during a downtime, must not block the deploy that brings the workers back.
 """
 
-from __future__ import annotations
-
 import math
 from contextlib import suppress
 from itertools import chain, repeat

@@ -18,11 +18,10 @@ Rejected: listing everything that the modules of the programs define or import, 
 `os.system`; looking names up when a step arrives, which reaches any attribute, and so `eval`.
 """
 
-from __future__ import annotations
-
 import inspect
 import sys
 from collections import deque
+from collections.abc import Iterable, Iterator, Mapping
 from functools import partial
 from types import (
     BuiltinMethodType,
@@ -33,7 +32,7 @@ from types import (
     ModuleType,
     SimpleNamespace,
 )
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
+from typing import Any, Final, NamedTuple, final
 
 from effactor._internal.attributes import variables_of
 from effactor._internal.fields import fields
@@ -46,9 +45,6 @@ from effactor.actors._methods import ActorMethod
 from effactor.programs._structure import ProgramNode
 from effactor.topics._topic import Topic
 from effactor_interpreters.fibers.diagnosis.user_code import is_user_file
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Mapping
 
 _ATOMS: Final = frozenset({str, bytes, int, float, bool, type(None)})
 _ABSENT: Final = object()

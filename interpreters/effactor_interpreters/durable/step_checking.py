@@ -11,9 +11,8 @@ Invariants:
   belongs to an attempt whose result the program has rejected.
 """
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Sequence
 from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple, final
@@ -25,21 +24,18 @@ from effactor.topics._errors import Undecodable
 from effactor_interpreters.durable.machine.requests import has_returned
 from effactor_interpreters.durable.performing.checkpoints import OTHER_DIGEST, stop_at_other_digest
 from effactor_interpreters.durable.performing.performer import LOG
-from effactor_interpreters.durable.records.steps import origin_of
+from effactor_interpreters.durable.records.events import JournalEvent
+from effactor_interpreters.durable.records.steps import DurableStep, origin_of
 from effactor_interpreters.durable.transactions.records import RecordKey
 from effactor_interpreters.durable.transactions.step import TransactionStep
 from effactor_interpreters.storage import checkpoints
 from effactor_interpreters.storage.transactions import as_key
+from effactor_interpreters.storage.values import Values
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
-
     from effactor_interpreters.durable.engine import Engine, RunSnapshot
     from effactor_interpreters.durable.machine.state_machine import Machine
-    from effactor_interpreters.durable.records.events import JournalEvent
-    from effactor_interpreters.durable.records.steps import DurableStep
     from effactor_interpreters.storage.store import Store
-    from effactor_interpreters.storage.values import Values
 
 _SECONDS_FOR_RECORD: Final = 10.0  # a pipeline may have no route to the user's own database
 # Only the step's own code knows that, and `check` performs no step. See `first_calls`.

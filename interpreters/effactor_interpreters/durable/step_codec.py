@@ -5,8 +5,6 @@ their names in the `StepCatalog`. Whoever can write to the namespace can forge a
 checks the type of each field, and accepts only functions that are in the catalog or in `shared=`.
 """
 
-from __future__ import annotations
-
 from functools import partial
 from inspect import isroutine
 from types import NoneType

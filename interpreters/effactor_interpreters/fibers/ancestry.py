@@ -1,12 +1,9 @@
 """Walk outwards from the place where a fiber is: through its frames, and through its ancestors."""
 
-from __future__ import annotations
-
+from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
-
     from effactor_interpreters.fibers.fiber import Fiber
 
 

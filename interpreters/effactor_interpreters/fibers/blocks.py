@@ -4,8 +4,6 @@ A block that is not durable, is not retried, and yields from a program needs non
 `Fiber.start` tests for that case itself, because a call for each step would be too slow.
 """
 
-from __future__ import annotations
-
 from types import GeneratorType
 from typing import TYPE_CHECKING, Any, Final
 

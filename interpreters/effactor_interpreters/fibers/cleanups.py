@@ -25,8 +25,6 @@ Rejected:
   batch of `bracket(...).exit()`.
 """
 
-from __future__ import annotations
-
 from itertools import count
 from typing import TYPE_CHECKING, Any, Final
 

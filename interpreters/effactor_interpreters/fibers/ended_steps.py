@@ -18,8 +18,7 @@ Rejected: postponing each timeout by a moment, or by some turns of the loop. Ste
 end after their deadline, and no fixed number is enough in each order of the simulator.
 """
 
-from __future__ import annotations
-
+from collections.abc import Callable
 from typing import TYPE_CHECKING, Protocol, cast, final
 
 from effactor.programs._program import Pure
@@ -27,8 +26,6 @@ from effactor_interpreters.fibers.fork_and_join import awaited_fibers
 from effactor_interpreters.fibers.signal_order import MAX_TURNS
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
     from effactor_interpreters.fibers.fiber import Fiber
 
 

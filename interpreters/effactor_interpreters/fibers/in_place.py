@@ -1,20 +1,17 @@
 """Child runs, limits and progress outside of durable runs, implemented as inline programs."""
 
-from __future__ import annotations
-
+from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, Final
 
 from effactor.coordination._limit import WithinLimit
 from effactor.programs._again import in_rounds
+from effactor.programs._program import AnyProgram
 from effactor.programs._runs import ReportProgress, RunChild
 from effactor.programs._time_random_log import free_log
 from effactor_interpreters.fibers.effects import Replacement
 from effactor_interpreters.fibers.outcomes import SUSPENDED
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor.programs._program import AnyProgram
     from effactor_interpreters.fibers.fiber import Fiber
 
 

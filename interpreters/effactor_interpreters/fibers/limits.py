@@ -9,23 +9,17 @@ Invariant: a limit is forgotten when nobody uses it and its last start has left 
 check that at the next use of any limit, because a timer would keep a simulation running.
 """
 
-from __future__ import annotations
-
 import heapq
 from collections import deque
+from collections.abc import Callable
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple, final
+from typing import Any, ClassVar, NamedTuple, final
 
+from effactor.coordination._limit import Limit
 from effactor.coordination._semaphore import Semaphore, SemaphoreRelease
-from effactor.programs._program import Pure
+from effactor.programs._program import AnyProgram, Pure
 from effactor.programs._resources import Bracket
 from effactor.programs._time_random_log import Sleep
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor.coordination._limit import Limit
-    from effactor.programs._program import AnyProgram
 
 
 class _LimitSemaphore(Semaphore):  # type: ignore[misc]  # pyright: ignore[reportGeneralTypeIssues]

@@ -4,8 +4,6 @@ The engine evaluates blocks, recoveries, branches, forks, scopes, timeouts and i
 caller performs only the operations. It needs no timers of its own: each timeout is a `Sleep`.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Mapping
 from functools import partial
@@ -346,7 +344,7 @@ class _Stepper(VirtualOwner):
             self._running = False
 
 
-class Stepping(Generic[A, E]):
+class Stepping(Generic[A, E]):  # noqa: UP046
     """A program that runs step by step. All its branches wait for a request."""
 
     def __init__(
@@ -402,7 +400,7 @@ class Stepping(Generic[A, E]):
         return f"<Stepping {list(self.requests)}>"
 
 
-def step(program: Program[A, E, Any]) -> Stepping[A, E]:
+def step[A, E](program: Program[A, E, Any]) -> Stepping[A, E]:
     """Run a program until it waits, and let the caller perform its operations.
 
     Each timeout is a `Sleep` request, including the timeout in `free_ask(..., timeout=3)`. If you

@@ -32,13 +32,10 @@ virtual clock; the dry run, durable runs and `step` extend it. `OwnerInSystem` r
 system, live or simulated.
 """
 
-from __future__ import annotations
-
+from collections.abc import Callable
 from typing import TYPE_CHECKING, Protocol
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
     from effactor.programs._errors import CleanupFailed
     from effactor_interpreters.fibers.coordination import Contents
     from effactor_interpreters.fibers.fiber import Fiber

@@ -6,8 +6,7 @@ cancellation has arrived. So those branches pause before they act, and before th
 continues once it finds a signal of its own, or once the signals that were held back are handed out.
 """
 
-from __future__ import annotations
-
+from collections.abc import Callable
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final, final, override
 
@@ -23,8 +22,6 @@ from effactor_interpreters.fibers.outcomes import EVALUATE
 from effactor_interpreters.fibers.parallel import group_of, number_of
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
     from effactor_interpreters.fibers.fiber import Fiber
 
 # A resource counts too, because nothing can interrupt its acquisition.

@@ -8,13 +8,11 @@ stuck first, until an operator fails it: see `durable.machine.uncaught`.
 Rejected: a check in each combinator. `except Exception` in a do-block would still hide the error.
 """
 
-from __future__ import annotations
-
 from types import TracebackType
 from typing import TYPE_CHECKING, Any
 
 from effactor._internal.quoting import quoted
-from effactor.programs._exits import Died, FailedWith
+from effactor.programs._exits import Died, Exit, FailedWith
 from effactor_interpreters.fibers.ancestry import ancestors, fiber_and_ancestors, frames_of
 from effactor_interpreters.fibers.diagnosis.exception_notes import log_lost_error, note, set_context
 from effactor_interpreters.fibers.diagnosis.source_lines import frames_of as python_frames_of
@@ -23,7 +21,6 @@ from effactor_interpreters.fibers.outcomes import DEFECT, FAILURE, as_exception
 from effactor_interpreters.fibers.parallel import group_of
 
 if TYPE_CHECKING:
-    from effactor.programs._exits import Exit
     from effactor_interpreters.fibers.fiber import Fiber
 
 

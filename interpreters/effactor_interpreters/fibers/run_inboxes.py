@@ -7,22 +7,17 @@ finalizer, which may still receive.
 Invariant: we keep nothing for an inbox that has no unread message. So a run can open any number.
 """
 
-from __future__ import annotations
-
+from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, Final, final
 
 from effactor.actors._addresses import InboxAddress
 from effactor.actors._run_inbox import NOT_OWN_INBOX, RunInbox, inbox_at
-from effactor.programs._signals import INBOX_SIGNAL
-from effactor_interpreters.fibers.coordination import receive_signal, settle
+from effactor.programs._signals import INBOX_SIGNAL, Signal
+from effactor_interpreters.fibers.coordination import Contents, receive_signal, settle
+from effactor_interpreters.fibers.scopes import Scope
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor.programs._signals import Signal
-    from effactor_interpreters.fibers.coordination import Contents
     from effactor_interpreters.fibers.fiber import Fiber
-    from effactor_interpreters.fibers.scopes import Scope
 
 
 @final

@@ -14,8 +14,7 @@ Rejected:
 * Holding back each signal. The oldest of all signals needs no look at the other branches.
 """
 
-from __future__ import annotations
-
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from heapq import heappop, heappush
 from typing import TYPE_CHECKING, Final, final
@@ -23,13 +22,11 @@ from typing import TYPE_CHECKING, Final, final
 from effactor.programs._program import Pure
 from effactor_interpreters.fibers.ancestry import ancestors
 from effactor_interpreters.fibers.frames import branches_of
+from effactor_interpreters.fibers.parallel import BranchGroup
 from effactor_interpreters.fibers.paused_branches import PausedBranch, pause_later_branches
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-
     from effactor_interpreters.fibers.fiber import Fiber
-    from effactor_interpreters.fibers.parallel import BranchGroup
 
 # How many turns each branch gets to come to a wait. Without a limit, a branch that never waits
 # would hold a signal or a timeout back for ever.

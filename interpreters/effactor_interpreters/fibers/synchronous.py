@@ -6,8 +6,6 @@ Ready fibers run in the order in which they were woken. When none is ready, the 
 next timer. So a program runs to its end on the caller's stack.
 """
 
-from __future__ import annotations
-
 import heapq
 from asyncio import CancelledError
 from collections import deque
@@ -19,7 +17,6 @@ from typing import Any, Final, Never, overload
 
 from effactor._internal.quoting import quoted
 from effactor._internal.type_aliases import unaliased
-from effactor._internal.typevars import A
 from effactor.actors._errors import Deadlock, HandlerFailed
 from effactor.programs._again import Again, rounds_after
 from effactor.programs._effects import Perform, is_effect_class
@@ -214,7 +211,7 @@ def error_of(outcome: Exit[Any, Any]) -> Any:
     return None
 
 
-def answer_of(outcome: Exit[A, Any]) -> A:
+def answer_of[A](outcome: Exit[A, Any]) -> A:
     """Return a program's result, or raise its failure or defect.
 
     An error is wrapped in `Failed` if it is not an exception, or if it is a `CancelledError`. So a
@@ -260,14 +257,14 @@ def _without_cancellation(error: BaseException) -> BaseException:
 
 
 @overload
-def run_free(
+def run_free[A](
     program: Program[A, Any], handlers: Mapping[type[Any], Callable[[Any], Any]] | None = None
 ) -> A: ...
 @overload
-def run_free(
+def run_free[A](
     program: Program[A, Any, Any], handlers: Mapping[type[Any], Callable[[Any], Any]]
 ) -> A: ...
-def run_free(
+def run_free[A](
     program: Program[A, Any, Any], handlers: Mapping[type[Any], Callable[[Any], Any]] | None = None
 ) -> A:
     """Run a program synchronously, without an actor system or event loop.

@@ -1,7 +1,5 @@
 """`TimerHandle`: the handle with which a fiber or an actor can cancel a timer."""
 
-from __future__ import annotations
-
 from typing import Protocol
 
 

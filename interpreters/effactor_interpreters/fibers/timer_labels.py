@@ -5,8 +5,6 @@ The labels are subclasses of `str`, because they become the subjects of trace re
 that needs no special treatment has a plain `str` as its label.
 """
 
-from __future__ import annotations
-
 import re
 from enum import Enum
 from typing import Final, cast, final

@@ -22,19 +22,15 @@ Rejected:
 * Ending the scope at a defect that nobody can join. The collector would then choose the moment.
 """
 
-from __future__ import annotations
-
 import threading
 import weakref
-from _thread import allocate_lock
+from _thread import LockType, allocate_lock
 from typing import TYPE_CHECKING, Final, NamedTuple, final
 
 from effactor.programs._exits import Died, FailedWith
 from effactor_interpreters.fibers.diagnosis.exception_notes import group_exceptions, log_lost_error
 
 if TYPE_CHECKING:
-    from _thread import LockType
-
     from effactor_interpreters.fibers.fiber import Fiber
 
 MAX_DEFECTS: Final = 10

@@ -1,8 +1,6 @@
 """The Python frames in which a suspended program waits, for tracebacks and the dump."""
 
-from __future__ import annotations
-
-from types import TracebackType
+from types import FrameType, TracebackType
 from typing import TYPE_CHECKING
 
 from effactor_interpreters.fibers import ancestry
@@ -12,8 +10,6 @@ from effactor_interpreters.fibers.fork_and_join import awaited_fibers
 from effactor_interpreters.fibers.frames import BLOCK
 
 if TYPE_CHECKING:
-    from types import FrameType
-
     from effactor_interpreters.fibers.fiber import Fiber
 
 

@@ -13,39 +13,31 @@ Rejected: heartbeats, leases and reconnection. A broken connection never recover
 engine (child processes or Ray) that detects the break.
 """
 
-from __future__ import annotations
-
+import asyncio
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from itertools import count
 from typing import (
-    TYPE_CHECKING,
     Any,
     ClassVar,
     Literal,
     NamedTuple,
     Protocol,
-    TypeAlias,
     final,
     override,
 )
 
+from effactor._steps.scopes import KeyScope
+from effactor.actors._ref import ActorRef
 from effactor_interpreters.hosts.packets import pack, unpack
 from effactor_interpreters.hosts.pickling import Copier
-from effactor_interpreters.runtime.state.hosts import HostPacket
+from effactor_interpreters.runtime.state.envelope import MessageEnvelope
+from effactor_interpreters.runtime.state.hosts import Buffer, HostPacket, Pipe
 from effactor_interpreters.runtime.state.replies import Wait, settle
+from effactor_interpreters.runtime.state.system import System
+from effactor_interpreters.runtime.turns.turn import Waiter
 
-if TYPE_CHECKING:
-    import asyncio
-    from collections.abc import Callable, Mapping
-
-    from effactor._steps.scopes import KeyScope
-    from effactor.actors._ref import ActorRef
-    from effactor_interpreters.runtime.state.envelope import MessageEnvelope
-    from effactor_interpreters.runtime.state.hosts import Buffer, Pipe
-    from effactor_interpreters.runtime.state.system import System
-    from effactor_interpreters.runtime.turns.turn import Waiter
-
-Outcome: TypeAlias = Literal["value", "raised", "refused", "lost"]
+type Outcome = Literal["value", "raised", "refused", "lost"]
 """How a call ended.
 
 * "value": it returned a reply.
@@ -54,7 +46,7 @@ Outcome: TypeAlias = Literal["value", "raised", "refused", "lost"]
 * "lost": the pipe closed.
 """
 
-OutletName: TypeAlias = Literal["stream", "events", "sends", "counts", "progress"]
+type OutletName = Literal["stream", "events", "sends", "counts", "progress"]
 """The side streams on which a running call can send items back to its caller.
 
 * "stream": the items of a streamed reply
@@ -64,8 +56,8 @@ OutletName: TypeAlias = Literal["stream", "events", "sends", "counts", "progress
 * "progress": entries for a durable run's progress log
 """
 
-_FrameKind: TypeAlias = Literal["call", "item"] | Outcome
-_Frame: TypeAlias = "tuple[_FrameKind, int, bytes, list[Buffer]]"
+type _FrameKind = Literal["call", "item"] | Outcome
+type _Frame = tuple[_FrameKind, int, bytes, list[Buffer]]
 """(kind, call number, pickle, out-of-band buffers). A plain tuple pickles faster than a named one.
 """
 

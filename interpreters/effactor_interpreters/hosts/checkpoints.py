@@ -12,23 +12,21 @@ Rejected: storing checkpoints remotely, over the connection. Each outcome would 
 pickled and encoded, and either could fail after the call has had its effect.
 """
 
-from __future__ import annotations
-
 from functools import cached_property, partial
 from typing import TYPE_CHECKING, Any, NamedTuple, NoReturn, final, override
 
 from effactor._internal.quoting import quoted
+from effactor._steps.checkpoints import CheckpointId
+from effactor._steps.progress import ProgressAttempt
 from effactor._steps.scopes import KeyScope, current_scope
 from effactor._steps.subtasks import SubtaskId
 from effactor._steps.work import KeyedWork
+from effactor.programs._exits import Exit
 from effactor_interpreters.runtime.handling.message_keys import digest_for, receiver_in_keys
 from effactor_interpreters.runtime.persistence.encoding import Encoding, encoding_of
 from effactor_interpreters.storage.values import Values
 
 if TYPE_CHECKING:
-    from effactor._steps.checkpoints import CheckpointId
-    from effactor._steps.progress import ProgressAttempt
-    from effactor.programs._exits import Exit
     from effactor_interpreters.hosts.calls import Answer, CallConnection
     from effactor_interpreters.runtime.state.envelope import MessageEnvelope
     from effactor_interpreters.runtime.state.hosts import HostPacket

@@ -9,9 +9,8 @@ Invariants:
 * If the receiver lacks the class, the exception arrives as a `RuntimeError` with its message.
 """
 
-from __future__ import annotations
-
 import traceback
+from collections.abc import Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -22,8 +21,6 @@ from effactor_interpreters.fibers.diagnosis.exception_notes import note
 from effactor_interpreters.storage.values.omitted import Omission, Omitted, OmittedError
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
-
     from effactor_interpreters.hosts.pickling import Copier
     from effactor_interpreters.runtime.state.hosts import HostPacket
 

@@ -1,7 +1,5 @@
 """Describe how a child process has ended."""
 
-from __future__ import annotations
-
 import signal
 
 

@@ -9,34 +9,30 @@ Invariants:
 * When `task` has finished, the host has ended.
 """
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import suppress
 from contextvars import Context
 from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, final, override
 
+from effactor.actors._ref import ActorRef
+from effactor.actors._supervision import SupervisorStrategy
+from effactor.topics._metadata import MessageMetadata
+from effactor.topics._topic import Key, Topic
 from effactor_interpreters.fibers.context.variables import using_values
-from effactor_interpreters.hosts.calls import CallResult, PendingCall
+from effactor_interpreters.hosts.calls import Answer, CallResult, PendingCall
 from effactor_interpreters.hosts.checkpoints import packed_encoding
 from effactor_interpreters.hosts.messages import CellProxy, MessageConnection, settle_from_future
 from effactor_interpreters.hosts.watchdog import Watchdog
 from effactor_interpreters.runtime.actors.finding import receiver
-from effactor_interpreters.runtime.state.hosts import connection_of
+from effactor_interpreters.runtime.state.cell import Cell
+from effactor_interpreters.runtime.state.hosts import HostPacket, Hosts, RunningHost, connection_of
 from effactor_interpreters.runtime.state.replies import settle
+from effactor_interpreters.runtime.state.system import System
 from effactor_interpreters.runtime.threads.dispatchers import dispatchers_of
 from effactor_interpreters.runtime.topics.system_topics import topics_of
 
 if TYPE_CHECKING:
-    from effactor.actors._ref import ActorRef
-    from effactor.actors._supervision import SupervisorStrategy
-    from effactor.topics._metadata import MessageMetadata
-    from effactor.topics._topic import Key, Topic
-    from effactor_interpreters.hosts.calls import Answer
     from effactor_interpreters.hosts.placed_actors import ActorProxy
-    from effactor_interpreters.runtime.state.cell import Cell
-    from effactor_interpreters.runtime.state.hosts import HostPacket, Hosts, RunningHost
-    from effactor_interpreters.runtime.state.system import System
 
 _NUMBERS_PER_HOST: Final = 1_000_000
 """The size of the range of numbers reserved for each host. A host numbers its actor instances and

@@ -7,8 +7,6 @@
 * If the parent dies, the host is killed. Otherwise nobody could stop a handler or hook that hangs.
 """
 
-from __future__ import annotations
-
 import asyncio
 import ctypes
 import json

@@ -4,20 +4,27 @@ A home and its hosts share one tree of actor paths. A ref to an actor in another
 a `CellProxy`. A host sends all messages for such actors to its home, which forwards them.
 """
 
-from __future__ import annotations
-
-from asyncio import CancelledError
+from asyncio import CancelledError, Future
 from collections import deque
+from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple, cast, final, override
 
 from effactor._steps.subtasks import SubtaskId
-from effactor.actors._envelope import CancellationToken, SendOptions
+from effactor.actors._envelope import CancellationToken, MessageKind, SendOptions
 from effactor.actors._errors import AskLost
-from effactor.actors._ref import ActorRef
+from effactor.actors._ref import ActorRef, HowToStop
 from effactor_interpreters.fibers.context.spans import Tracer
-from effactor_interpreters.hosts.calls import CallCancellation, CallConnection, PendingCall
-from effactor_interpreters.hosts.checkpoints import RefusedCheckpoints
+from effactor_interpreters.hosts.calls import (
+    Answer,
+    CallCancellation,
+    CallConnection,
+    CallResult,
+    ItemReceiver,
+    OutletName,
+    PendingCall,
+)
+from effactor_interpreters.hosts.checkpoints import ForwardedScope, RefusedCheckpoints, ScopeOfProxy
 from effactor_interpreters.hosts.progress import ProgressReceiver, RemoteProgress
 from effactor_interpreters.runtime.actors.finding import missing_actor_error
 from effactor_interpreters.runtime.actors.remote_cell import RemoteCell
@@ -31,7 +38,9 @@ from effactor_interpreters.runtime.state import replies
 from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.cell_extras import CellExtras
 from effactor_interpreters.runtime.state.envelope import (
+    ItemSink,
     MessageEnvelope,
+    MessageTrail,
     Question,
     item_of,
     reply_or_delivery,
@@ -41,15 +50,7 @@ from effactor_interpreters.runtime.state.system_messages import StopRequest
 from effactor_interpreters.runtime.system.scheduled_messages import Tick
 
 if TYPE_CHECKING:
-    from asyncio import Future
-    from collections.abc import Callable
-
-    from effactor.actors._envelope import MessageKind
-    from effactor.actors._ref import HowToStop
-    from effactor_interpreters.hosts.calls import Answer, CallResult, ItemReceiver, OutletName
-    from effactor_interpreters.hosts.checkpoints import ForwardedScope, ScopeOfProxy
     from effactor_interpreters.hosts.watchdog import HostWork
-    from effactor_interpreters.runtime.state.envelope import ItemSink, MessageTrail
 
 # Remote calls take no keyword arguments, so booleans are positional.
 # ruff: noqa: FBT001

@@ -15,16 +15,12 @@ Invariant: changing a value does not affect a packet made from it, unless `borro
 Rejected: persistent ids, which cost a call of Python code for each number of a long list.
 """
 
-from __future__ import annotations
-
 import io
 import pickle
-from typing import TYPE_CHECKING, Any, Final, final
+from collections.abc import Iterator
+from typing import Any, Final, final
 
 from effactor_interpreters.runtime.state.hosts import Buffer, HostPacket
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
 
 PROTOCOL: Final = 5
 

@@ -5,37 +5,34 @@ actor's proxy, as an item of the handler's call. The proxy performs all the send
 has returned, and before the state is committed.
 """
 
-from __future__ import annotations
-
+from collections.abc import Callable
 from functools import partial
 from operator import methodcaller
-from typing import TYPE_CHECKING, Any, TypeAlias, cast, final, override
+from typing import TYPE_CHECKING, Any, cast, final, override
 
 from effactor.actors._ask_tell_stop import free_tell
-from effactor.actors._envelope import Middleware
+from effactor.actors._envelope import Middleware, MiddlewareContext, Next, SendOptions
+from effactor.programs._program import AnyProgram
 from effactor.programs._runs import free_start
 from effactor.topics._operations import free_publish
+from effactor.topics._topic import Key, Topic
 from effactor_interpreters.runtime.persistence.encoding import encoding_of
 from effactor_interpreters.runtime.state.ask_ids import numbering_asks
+from effactor_interpreters.runtime.state.envelope import MessageEnvelope
 from effactor_interpreters.runtime.state.held_sends import (
     HELD_SENDS,
+    SendCollector,
+    TimerRequest,
     holding_sends,
     refuse_in_checkpoint,
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor.actors._envelope import MiddlewareContext, Next, SendOptions
-    from effactor.programs._program import AnyProgram
-    from effactor.topics._topic import Key, Topic
     from effactor_interpreters.hosts.calls import CallConnection
     from effactor_interpreters.runtime.state.cell import Cell
-    from effactor_interpreters.runtime.state.envelope import MessageEnvelope
-    from effactor_interpreters.runtime.state.held_sends import SendCollector, TimerRequest
     from effactor_interpreters.runtime.state.system import System
 
-Send: TypeAlias = "Callable[[], AnyProgram | None]"
+type Send = Callable[[], AnyProgram | None]
 """A deferred send: it changes a timer, deletes the state, or returns the program that sends."""
 
 

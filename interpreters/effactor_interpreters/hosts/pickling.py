@@ -12,11 +12,9 @@ attributes of an existing class:
 https://github.com/cloudpipe/cloudpickle/blob/v3.1.3/cloudpickle/cloudpickle.py
 """
 
-from __future__ import annotations
-
 from contextvars import ContextVar
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, TypeAlias
+from typing import TYPE_CHECKING, Any, Final
 
 from effactor._internal.arguments import import_optional
 from effactor._internal.quoting import class_of, quoted
@@ -28,12 +26,12 @@ from effactor_interpreters.hosts.copied_errors import CopiedError, copy_error, r
 from effactor_interpreters.hosts.packets import PROTOCOL, PacketWriter, unpack
 from effactor_interpreters.hosts.reductions import of_generic_model, reducer_of
 from effactor_interpreters.runtime.asking.streamed_reply import END
+from effactor_interpreters.runtime.state.hosts import HostPacket
 
 if TYPE_CHECKING:
     from effactor_interpreters.hosts.calls import CallConnection
-    from effactor_interpreters.runtime.state.hosts import HostPacket
 
-ClassTable: TypeAlias = dict[int, object]
+type ClassTable = dict[int, object]
 """The non-importable classes that have been exchanged with the other process, keyed by number."""
 
 _CLOUDPICKLE: Final = import_optional(

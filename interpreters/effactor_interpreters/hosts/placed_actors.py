@@ -14,16 +14,17 @@ Invariants:
   refused with `AskLost`, so that they do not trigger supervision a second time.
 """
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, Any, ClassVar, Final, NamedTuple, cast, final, override
 
 from effactor._steps.scopes import current_scope
 from effactor.actors._actor import Actor
 from effactor.actors._errors import AskCancelled, AskFailed, AskLost, HandlerFailed, Unhandled
-from effactor.actors._supervision import StopMode
+from effactor.actors._ref import HowToStop
+from effactor.actors._spawn_options import Props
+from effactor.actors._supervision import StopMode, StopPolicy
 from effactor_interpreters.hosts.calls import CallResult
 from effactor_interpreters.hosts.checkpoints import ScopeOfProxy
 from effactor_interpreters.hosts.host_lifecycle import ToHost
@@ -33,22 +34,17 @@ from effactor_interpreters.runtime.lifecycle.join import call_when_stopped
 from effactor_interpreters.runtime.persistence.persistent_classes import (
     check_state_is_not_forgotten,
 )
+from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.cell_extras import instance_of
+from effactor_interpreters.runtime.state.envelope import MessageEnvelope
+from effactor_interpreters.runtime.state.hosts import Hosts
+from effactor_interpreters.runtime.state.system import System
 from effactor_interpreters.runtime.state.system_messages import FailureNotice
 from effactor_interpreters.runtime.topics.system_topics import Topics
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor.actors._ref import HowToStop
-    from effactor.actors._spawn_options import Props
-    from effactor.actors._supervision import StopPolicy
     from effactor_interpreters.hosts.host import CreatedObject
-    from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.configuration import Configuration
-    from effactor_interpreters.runtime.state.envelope import MessageEnvelope
-    from effactor_interpreters.runtime.state.hosts import Hosts
-    from effactor_interpreters.runtime.state.system import System
 
 _COPIED_CLASS_ATTRIBUTES: Final = (
     "__effactor_props__",

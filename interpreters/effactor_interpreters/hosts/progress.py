@@ -4,16 +4,13 @@ Entries are sent as items of the call that delivered the message. They therefore
 arrive before the reply.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, NamedTuple, final
 
-from effactor._steps.progress import ProgressAttempt
+from effactor._steps.progress import ProgressAttempt, StepProgress
 from effactor_interpreters.runtime.persistence.encoding import encoding_of
 from effactor_interpreters.runtime.turns.current_task import running_loop
 
 if TYPE_CHECKING:
-    from effactor._steps.progress import StepProgress
     from effactor_interpreters.hosts.calls import Answer
     from effactor_interpreters.runtime.state.system import System
 

@@ -25,8 +25,6 @@ The limit of one `exchange` and one `poll` can go if async actors ever accept
 https://github.com/ray-project/ray/blob/ray-2.61.0/python/ray/actor.py
 """
 
-from __future__ import annotations
-
 import asyncio
 import atexit
 import faulthandler
@@ -77,7 +75,7 @@ class _BufferStart(NamedTuple):
     is_readonly: bool
 
 
-_Part: TypeAlias = _BufferStart | bytes | None
+_Part: TypeAlias = _BufferStart | bytes | None  # noqa: UP040
 """One unit of data in the pipe. A packet is sent as its large buffers, followed by its pickle.
 
 * `_BufferStart` announces a buffer.
@@ -86,7 +84,7 @@ _Part: TypeAlias = _BufferStart | bytes | None
 """
 
 
-_NumberedParts: TypeAlias = tuple[int, list[_Part]]
+type _NumberedParts = tuple[int, list[_Part]]
 """What the host returns from a call: a sequence number, and its outgoing data."""
 
 

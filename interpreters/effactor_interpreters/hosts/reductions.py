@@ -1,16 +1,14 @@
 """Pickle the few values that would arrive changed if they were pickled in their own way."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable
 from decimal import Decimal
 from operator import getitem
-from typing import Any, TypeAlias
+from typing import Any
 
 from effactor._internal.declared import NO_DEFAULT, declared_fields
 
-Reduction: TypeAlias = tuple[object, ...]
+type Reduction = tuple[object, ...]
 """What `__reduce__` returns."""
 
 

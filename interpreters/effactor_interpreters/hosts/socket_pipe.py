@@ -5,8 +5,6 @@ receive large buffers on the second, in the same order. They are `DaemonThreads`
 that `block_on` has started still uses its hosts while the process exits.
 """
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import struct

@@ -19,13 +19,10 @@ Rejected: heartbeats. A CPU-bound handler would stop them, but such a handler is
 the user has set a time limit.
 """
 
-from __future__ import annotations
-
+from collections.abc import Callable
 from typing import TYPE_CHECKING, Final, final
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
     from effactor_interpreters.fibers.timer_handle import TimerHandle
     from effactor_interpreters.runtime.state.hosts import Hosts
     from effactor_interpreters.runtime.state.system import System

@@ -1,16 +1,11 @@
 """Count the cores that this process may use, given its CPU affinity and its container's quota."""
 
-from __future__ import annotations
-
 import math
 import os
 import sys
+from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path, PurePosixPath
-from typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
 
 
 def usable_cores(root: Path = Path("/")) -> int:

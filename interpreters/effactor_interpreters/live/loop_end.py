@@ -1,7 +1,5 @@
 """End a system whose event loop closes before the system was shut down, and warn of it."""
 
-from __future__ import annotations
-
 import sys
 import warnings
 import weakref

@@ -4,20 +4,17 @@ A process has only one handler for each signal. So this module installs one whil
 listens, and that handler calls all listeners.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import threading
+from collections.abc import Callable, Generator
 from contextlib import suppress
+from types import FrameType
 from typing import TYPE_CHECKING, Any, Final
 
 from effactor._internal.context_managers import contextmanager
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Generator
-    from types import FrameType
-
     from effactor_interpreters.runtime.state.system import System
 
 _DUMP_SIGNAL: Final = getattr(signal, "SIGUSR1", None)  # Windows has no SIGUSR1

@@ -3,20 +3,16 @@
 It uses one private name of asyncio.
 """
 
-from __future__ import annotations
-
 import asyncio
 import heapq
 import math
 import selectors
 from collections.abc import Callable, Generator
 from contextvars import Context
-from typing import Final, TypeVarTuple, final, override
+from typing import Final, final, override
 
 from effactor._internal.context_managers import contextmanager
 from effactor._internal.private_names import PYTHON, PrivateNames, Used
-
-Ts = TypeVarTuple("Ts")
 
 # asyncio fires the timers that are due before `time() + _clock_resolution`. Its nanosecond vanishes
 # in that sum after 200 days, and a clock that stands still then never fires a timer. Python 3.15.1
@@ -94,7 +90,7 @@ class VirtualLoop(asyncio.SelectorEventLoop):
         return self._virtual.clock
 
     @override
-    def call_at(
+    def call_at[*Ts](
         self,
         when: float,
         callback: Callable[[*Ts], object],

@@ -1,22 +1,18 @@
 """`VirtualWorld`: the world of Django's eager worker, on a `VirtualLoop` and without a file."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import Callable, Generator
 from contextvars import ContextVar
 from datetime import UTC, datetime
 from sqlite3 import Connection
-from typing import TypeVar, final, override
+from typing import final, override
 
 from effactor._internal.context_managers import contextmanager
 from effactor_interpreters.live.virtual_loop import VirtualLoop
 from effactor_interpreters.live.world import LiveWorld
 from effactor_interpreters.runtime.state.step_hooks import StepHooks
 from effactor_interpreters.storage.sqlite.database import SqliteDatabase
-
-A = TypeVar("A")
 
 _async_steps_around: ContextVar[tuple[object, ...]] = ContextVar("effactor_eager", default=())
 """The `async def` steps from which this code was called. `VirtualWorld` sets and reads it."""
@@ -28,7 +24,7 @@ class _InMemory(SqliteDatabase):
     poll_interval = math.inf  # no other process can change it
 
     @override
-    async def transact(self, function: Callable[[Connection], A], *, writes: bool = True) -> A:
+    async def transact[A](self, function: Callable[[Connection], A], *, writes: bool = True) -> A:
         # The base class commits in a thread, during which the loop would seem to be idle.
         await asyncio.sleep(0)
         return self.apply(function)

@@ -9,8 +9,6 @@ commands for joining a group while it is full:
 https://github.com/redis/redis-doc/blob/1044224477fceacc5af56a636b0a7495d19e533c/docs/interact/programmability/lua-api.md
 """
 
-from __future__ import annotations
-
 import re
 import time
 from typing import Any, Final, NamedTuple, final

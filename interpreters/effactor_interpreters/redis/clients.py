@@ -1,50 +1,48 @@
 """`RedisClients`: sends an actor system's messages to Redis mailboxes, and receives the replies."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
+from collections.abc import Callable, Coroutine
 from contextvars import Context
 from functools import partial
 from itertools import islice, takewhile
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias, cast, final, override
+from typing import Any, Final, NamedTuple, cast, final, override
 
 from effactor._internal.shown_errors import get_logger
 from effactor.actors._addresses import remote_address
+from effactor.actors._envelope import SendOptions
 from effactor.actors._errors import AskLost, MailboxFull
+from effactor.actors._ref import ActorRef
 from effactor.programs._errors import Failed
+from effactor.topics._codecs import Codec
+from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.fibers.timer_labels import ask_timeout_label
-from effactor_interpreters.redis.connection import server_name
+from effactor_interpreters.redis.connection import Settings, server_name
 from effactor_interpreters.redis.encoding import read_error, read_value, write_message
 from effactor_interpreters.redis.errors import ServerFull
 from effactor_interpreters.redis.failed_asks import FailedAsks
 from effactor_interpreters.redis.quarantine import Quarantine
 from effactor_interpreters.redis.sentinels import Deployment, SentinelDirectory
+from effactor_interpreters.redis.server import Fields, Server, StoredReply
 from effactor_interpreters.runtime.actors.remote_cell import RemoteCell
 from effactor_interpreters.runtime.asking.ask import timeout_callback
 from effactor_interpreters.runtime.lifecycle.shutdown_gate import check_accepts_outside_work
 from effactor_interpreters.runtime.persistence.encoding import encoding_of
-from effactor_interpreters.runtime.state.envelope import reply_or_delivery
+from effactor_interpreters.runtime.state.envelope import MessageEnvelope, reply_or_delivery
 from effactor_interpreters.runtime.state.parts import Part
-from effactor_interpreters.runtime.state.replies import handler_failed, reject, settle, when_settled
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Coroutine
-
-    from effactor.actors._envelope import SendOptions
-    from effactor.actors._ref import ActorRef
-    from effactor.topics._codecs import Codec
-    from effactor_interpreters.fibers.fiber import Fiber
-    from effactor_interpreters.redis.connection import Settings
-    from effactor_interpreters.redis.server import Fields, Server, StoredReply
-    from effactor_interpreters.runtime.state.envelope import MessageEnvelope
-    from effactor_interpreters.runtime.state.replies import Reply
-    from effactor_interpreters.runtime.state.runs import Sender
-    from effactor_interpreters.runtime.state.system import System
+from effactor_interpreters.runtime.state.replies import (
+    Reply,
+    handler_failed,
+    reject,
+    settle,
+    when_settled,
+)
+from effactor_interpreters.runtime.state.runs import Sender
+from effactor_interpreters.runtime.state.system import System
 
 _log = get_logger("effactor.redis")
 
-Connect: TypeAlias = "Callable[[str, Settings | None, str], Server]"
+type Connect = Callable[[str, Settings | None, str], Server]
 """A function that creates a `Server` from a URL, optional settings, and the client's name."""
 
 ASK_TIMEOUT: Final = 30.0

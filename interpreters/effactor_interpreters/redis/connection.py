@@ -3,13 +3,12 @@
 `close` uses the private `_writer` of redis-py's connection, which `inactivity.py` checks.
 """
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
 from importlib import import_module
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias, final, override
+from typing import Any, Final, NamedTuple, final, override
 from urllib.parse import quote, urlsplit
 
 from effactor._internal.arguments import import_optional
@@ -18,10 +17,7 @@ from effactor_interpreters.redis.errors import ServerFull
 from effactor_interpreters.redis.inactivity import Traffic
 from effactor_interpreters.storage.loop_time import LoopTimeout
 
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-
-Command: TypeAlias = tuple[bytes | str | int, ...]
+type Command = tuple[bytes | str | int, ...]
 
 _DEFAULT_PORT: Final = 6379
 _REPLY_TIMEOUT: Final = 5.0

@@ -1,23 +1,24 @@
 """`Consumer`: delivers a Redis mailbox's entries to an actor one by one, and acknowledges them."""
 
-from __future__ import annotations
-
 import asyncio
 from asyncio import FIRST_COMPLETED
+from collections.abc import Callable
 from contextlib import ExitStack
 from functools import partial
 from math import inf
-from typing import TYPE_CHECKING, Final, final
+from typing import Final, final
 
 from effactor._internal.quoting import error_text, outlined
 from effactor._internal.shown_errors import get_logger
+from effactor.actors._envelope import MessageKind
 from effactor.actors._errors import ActorStopped, AskLost, MessageDropped, Unhandled
 from effactor.actors._message import is_declared
 from effactor.middleware._repeats import final_drop_of
-from effactor.topics._codecs import Encoded
+from effactor.topics._codecs import Codec, Encoded
 from effactor.topics._errors import Undecodable
 from effactor_interpreters.redis.clients import RETRY_PAUSE, clients_of
 from effactor_interpreters.redis.encoding import (
+    ReadMessage,
     read_message,
     write_raised,
     write_refusal,
@@ -25,7 +26,9 @@ from effactor_interpreters.redis.encoding import (
 )
 from effactor_interpreters.redis.errors import ServerFull
 from effactor_interpreters.redis.quarantine import is_suspect
+from effactor_interpreters.redis.server import Entry, Reader, StoredReply
 from effactor_interpreters.runtime.asking.ask import run_inline
+from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.dead_letters import (
     FAILED,
     UNDECODABLE,
@@ -37,15 +40,6 @@ from effactor_interpreters.runtime.state.envelope import MessageEnvelope, item_o
 from effactor_interpreters.runtime.state.handler_outcomes import log_declared
 from effactor_interpreters.runtime.state.replies import settle
 from effactor_interpreters.runtime.turns.turn import STOPPED
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor.actors._envelope import MessageKind
-    from effactor.topics._codecs import Codec
-    from effactor_interpreters.redis.encoding import ReadMessage
-    from effactor_interpreters.redis.server import Entry, Reader, StoredReply
-    from effactor_interpreters.runtime.state.cell import Cell
 
 _log = get_logger("effactor.redis")
 

@@ -1,7 +1,5 @@
 """`DeadLetters`: lists, resends and drops the dead letters of a mailbox on a real server."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final, final
 
 from effactor_interpreters.redis.keys_and_entries import (
@@ -9,10 +7,10 @@ from effactor_interpreters.redis.keys_and_entries import (
     entries_of,
     flatten_fields,
 )
+from effactor_interpreters.redis.server import Entry
 
 if TYPE_CHECKING:
     from effactor_interpreters.redis.connection import Connection
-    from effactor_interpreters.redis.server import Entry
 
 _PAGE: Final = 100
 

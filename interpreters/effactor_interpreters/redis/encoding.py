@@ -1,13 +1,11 @@
 """How messages, replies and errors are stored: as JSON. Pickle is never used."""
 
-from __future__ import annotations
-
 import json
 import traceback
 from contextlib import suppress
 from functools import cache
 from importlib import import_module
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias, TypedDict, cast
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypedDict, cast
 
 from effactor._internal.exception_parts import (
     ExceptionParts,
@@ -55,7 +53,7 @@ class _DescribedError(TypedDict):
 
 # An exception's argument or attribute. It is a nested exception, the list of `_write_part` for
 # other values, or None as a placeholder for the message that failed.
-_ErrorPart: TypeAlias = _DescribedError | list[str] | None
+type _ErrorPart = _DescribedError | list[str] | None
 
 
 @cache

@@ -1,7 +1,5 @@
 """`ServerFull`, raised when a Redis server is out of memory."""
 
-from __future__ import annotations
-
 from typing import override
 
 from effactor._internal.errors import EffactorError

@@ -8,17 +8,14 @@ Rejected: storing the sender's deadline with the ask. That needs equal clocks, a
 that is cancelled or killed.
 """
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Callable, Coroutine
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Final, final
 
 from effactor._internal.shown_errors import get_logger
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Coroutine
-
     from effactor_interpreters.redis.server import Server
 
 _log = get_logger("effactor.redis")

@@ -3,8 +3,6 @@
 redis-py has only private names for the streams of a connection. `Traffic.follow` checks them.
 """
 
-from __future__ import annotations
-
 import sys
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, final

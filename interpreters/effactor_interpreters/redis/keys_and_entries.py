@@ -4,8 +4,6 @@ For the mailbox `orders`, the keys are the stream `orders`, its limit `orders:ma
 stream `orders:dead-letters`. A client that asks has the stream `effactor:replies:<name>`.
 """
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from effactor_interpreters.redis.server import Entry, Fields

@@ -1,34 +1,29 @@
 """`RedisMailbox`: an actor mailbox that is stored in a Redis stream."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from collections.abc import Iterator
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, cast, final, override
+from typing import Any, Final, cast, final, override
 
 from effactor._internal.arguments import Duration, check_type, count, in_seconds
 from effactor._internal.quoting import quoted
+from effactor.actors._actor import Actor
 from effactor.actors._mailbox_order_and_overflow import Inbox, Queued
 from effactor.actors._mailboxes import Mailbox
 from effactor.actors._ref import ActorRef
+from effactor.topics._codecs import Codec
 from effactor.topics._topic import MAX_ATTEMPTS
 from effactor_interpreters.redis.clients import clients_of, start_task
-from effactor_interpreters.redis.connection import settings_of
+from effactor_interpreters.redis.connection import Settings, settings_of
 from effactor_interpreters.redis.consumer import Consumer
 from effactor_interpreters.redis.encoding import codec_of
+from effactor_interpreters.redis.server import Reader
 from effactor_interpreters.runtime.actors.finding import ref_at
 from effactor_interpreters.runtime.persistence.encoding import encoding_of
+from effactor_interpreters.runtime.state.cell import Cell
+from effactor_interpreters.runtime.state.envelope import MessageEnvelope
 from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
-
-if TYPE_CHECKING:
-    from effactor.actors._actor import Actor
-    from effactor.topics._codecs import Codec
-    from effactor_interpreters.redis.connection import Settings
-    from effactor_interpreters.redis.server import Reader
-    from effactor_interpreters.runtime.state.cell import Cell
-    from effactor_interpreters.runtime.state.envelope import MessageEnvelope
 
 _MAX_CONSUMERS: Final = 32
 """The most messages that a pool or a reentrant actor handles concurrently. Each concurrent message

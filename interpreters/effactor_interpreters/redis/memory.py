@@ -4,22 +4,15 @@ Each command is a separate simulation step, so that a crash can happen before or
 consumer sets no timer unless a lease may expire, so a simulation with idle actors is quiescent.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import defaultdict
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from math import inf
-from typing import TYPE_CHECKING, final
+from typing import final
 
-from effactor_interpreters.redis.connection import server_name
-from effactor_interpreters.redis.server import Added, Entry
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-
-    from effactor_interpreters.redis.connection import Settings
-    from effactor_interpreters.redis.server import Fields, StoredReply
+from effactor_interpreters.redis.connection import Settings, server_name
+from effactor_interpreters.redis.server import Added, Entry, Fields, StoredReply
 
 
 @dataclass(eq=False)

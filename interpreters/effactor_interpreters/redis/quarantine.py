@@ -8,16 +8,13 @@ Each turn has a time limit, because a handler may ask an actor whose own message
 for its turn.
 """
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Generator
 from typing import TYPE_CHECKING, Final, final
 
 from effactor._internal.context_managers import contextmanager
 
 if TYPE_CHECKING:
-    from collections.abc import Generator
-
     from effactor_interpreters.redis.server import Entry
 
 # The first delivery attempt at which we suspect a message of crashing its process. We require two

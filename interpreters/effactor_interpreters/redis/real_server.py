@@ -1,12 +1,11 @@
 """`RedisStreams`: stores messages and reads replies on a real server."""
 
-from __future__ import annotations
-
+from collections.abc import Sequence
 from contextlib import suppress
-from typing import TYPE_CHECKING, Final, final
+from typing import Final, final
 
 from effactor_interpreters.redis.claims_and_redelivery import StreamReader
-from effactor_interpreters.redis.connection import Command, Connection, settings_of
+from effactor_interpreters.redis.connection import Command, Connection, Settings, settings_of
 from effactor_interpreters.redis.keys_and_entries import (
     BLOCK_MILLISECONDS,
     PAGE,
@@ -17,12 +16,6 @@ from effactor_interpreters.redis.keys_and_entries import (
     replies_key,
 )
 from effactor_interpreters.redis.server import Added, Fields, StoredReply
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from effactor_interpreters.redis.connection import Settings
-
 
 # Checking `maxlen` and adding entries must be atomic. Redis has no command for that, so we use a
 # script.

@@ -1,7 +1,5 @@
 """`RedisRegistryStore`: the ids of active virtual actors, as a set at a Redis server."""
 
-from __future__ import annotations
-
 from typing import Any, final, override
 
 from effactor._internal.arguments import check_type

@@ -8,8 +8,6 @@ Rejected: the Sentinels in the address. Addresses are stored in runs and sent to
 and must stay the same when an operator adds or replaces a Sentinel.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple, final
 
 from effactor._internal.quoting import quoted

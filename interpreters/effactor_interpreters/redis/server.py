@@ -3,14 +3,10 @@
 Every async method may raise `OSError`. Methods that store data may also raise `ServerFull`.
 """
 
-from __future__ import annotations
+from collections.abc import Sequence
+from typing import NamedTuple, Protocol
 
-from typing import TYPE_CHECKING, NamedTuple, Protocol, TypeAlias
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-Fields: TypeAlias = dict[bytes, bytes]
+type Fields = dict[bytes, bytes]
 
 
 class Entry(NamedTuple):

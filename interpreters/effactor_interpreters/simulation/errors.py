@@ -1,7 +1,5 @@
 """The errors that the simulator reports or raises."""
 
-from __future__ import annotations
-
 from typing import Final, override
 
 from effactor._internal.errors import EffactorError

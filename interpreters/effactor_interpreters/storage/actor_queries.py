@@ -13,27 +13,28 @@ Invariants:
   `read_messages_to` checks the whole outbox.
 """
 
-from __future__ import annotations
-
 import json
+from collections.abc import Sequence
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from effactor.actors._virtual import ROOT, VirtualId
 from effactor_interpreters.storage.actor_leases import process_of
+from effactor_interpreters.storage.database import Database
 from effactor_interpreters.storage.outbox import entries as outbox
 from effactor_interpreters.storage.outbox.entries import ListedEntry, Selection, text_or_placeholder
 from effactor_interpreters.storage.outbox.timers import TimerId
 from effactor_interpreters.storage.outbox.track_keys import is_shortened, shortened
 from effactor_interpreters.storage.store import whole_id_of
-from effactor_interpreters.storage.transactions import as_key, as_text, execute, text_of_key
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from effactor_interpreters.storage.database import Database
-    from effactor_interpreters.storage.transactions import Row, Transaction
+from effactor_interpreters.storage.transactions import (
+    Row,
+    Transaction,
+    as_key,
+    as_text,
+    execute,
+    text_of_key,
+)
 
 SEARCHED_ROWS_WITHOUT_STATE: Final = 1_000
 """How many rows without a state we search for leases. Deleted states leave rows until a prune."""

@@ -1,11 +1,7 @@
 """`Broadcast`: the interface for sending a text to all processes that use one Postgres schema."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Any, Final, Protocol
-
-if TYPE_CHECKING:
-    from collections.abc import Coroutine
+from collections.abc import Coroutine
+from typing import Any, Final, Protocol
 
 MAX_TEXT: Final = 16 << 20
 """The most characters in a text. A receiver keeps no more than that of an unfinished text."""

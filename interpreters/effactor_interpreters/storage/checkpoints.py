@@ -4,14 +4,9 @@ With the SQL engine, it is in the same database as the runs. With Temporal, it i
 given by `store=`.
 """
 
-from __future__ import annotations
+from typing import Final, NamedTuple, Self
 
-from typing import TYPE_CHECKING, Final, NamedTuple, Self
-
-from effactor_interpreters.storage.transactions import execute
-
-if TYPE_CHECKING:
-    from effactor_interpreters.storage.transactions import Transaction
+from effactor_interpreters.storage.transactions import Transaction, execute
 
 COLUMNS: Final = "run, work, path, within, name, step, at, n, body"
 FIRST_WRITE_WINS: Final = """

@@ -6,18 +6,14 @@ Only a private Django class reveals whether tests are running. `_TEST_STATE` che
 because a wrong answer would let a test use the real database.
 """
 
-from __future__ import annotations
-
 import sys
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from collections.abc import Mapping
+from contextlib import AbstractContextManager
+from typing import Any, Final, NamedTuple
 from urllib.parse import quote
 
 from effactor._internal.private_names import Defined, PrivateNames, Used
 from effactor_interpreters.storage.postgres.options import OPTIONS
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-    from contextlib import AbstractContextManager
 
 # We can stop using these private names once Django has a public way to ask whether its test
 # environment is set up:

@@ -1,7 +1,5 @@
 """The errors of stores, and of the values in them."""
 
-from __future__ import annotations
-
 from typing import override
 
 from effactor._internal.errors import EffactorError

@@ -5,8 +5,6 @@ may undo the parent's open transaction in shared memory, or copy an outdated wri
 the file. When asyncpg closes one, it ends the parent's session.
 """
 
-from __future__ import annotations
-
 import os
 from typing import Protocol
 from weakref import WeakSet

@@ -7,8 +7,6 @@ Rejected: loading the module that a stored name asks for, if some `lazy` stateme
 forged name would then choose, and the class may lie in a module that the lazy one imports.
 """
 
-from __future__ import annotations
-
 import sys
 from types import ModuleType
 

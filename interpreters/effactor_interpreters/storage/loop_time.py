@@ -7,15 +7,11 @@ All limits of one length on one loop share their timer, because a timer for each
 more than the rest of this module. So the first tick of a limit may come early.
 """
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Callable
 from contextvars import Context
-from typing import TYPE_CHECKING, Any, Final, Self, final, override
+from typing import Any, Final, Self, final, override
 from weakref import WeakValueDictionary
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 # A loop that is blocked in each iteration uses up one tick in each. Opening a connection takes
 # dozens of iterations, and must still succeed then.

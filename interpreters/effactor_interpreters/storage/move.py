@@ -15,15 +15,14 @@ Invariants:
 Rejected: `Database.write`. Its time limits for a statement are too short for a large table.
 """
 
-from __future__ import annotations
-
 import asyncio
 import sqlite3
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Generator, Iterator
 from contextlib import AbstractContextManager, closing
 from hashlib import blake2b
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias, final
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
 
 from effactor_interpreters.storage.errors import StoreFailed
 from effactor_interpreters.storage.postgres.driver import STATEMENT_TIMEOUT, reason_of
@@ -37,16 +36,12 @@ from effactor_interpreters.storage.sqlite.files import (
     is_between_renames,
     is_locked,
 )
-from effactor_interpreters.storage.transactions import for_sqlite
+from effactor_interpreters.storage.transactions import Row, for_sqlite
 
 if TYPE_CHECKING:
-    from collections.abc import Generator, Iterator
-    from pathlib import Path
-
     from effactor_interpreters.storage.postgres.database import PostgresDatabase
-    from effactor_interpreters.storage.transactions import Row
 
-Progress: TypeAlias = Callable[[int], AbstractContextManager[Callable[[int], None]]]
+type Progress = Callable[[int], AbstractContextManager[Callable[[int], None]]]
 """Takes the number of all rows. Its block gets a function that sets the number of copied rows."""
 
 _NOTE: Final = "This store has moved to Postgres.\n"

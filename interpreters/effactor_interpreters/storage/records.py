@@ -6,15 +6,11 @@ ignores that field, and may drop it when it writes the record again. If that wou
 result, the record needs a new format; see `durable/records/formats.py`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
-from typing import Any, NamedTuple, TypeVar, cast
-
-R = TypeVar("R", bound=NamedTuple)
+from typing import Any, NamedTuple, cast
 
 
-def record_from(cls: type[R], stored: object) -> R:
+def record_from[R: NamedTuple](cls: type[R], stored: object) -> R:
     """Make a record from decoded JSON, without the fields that this release does not know.
 
     Raises:

@@ -32,8 +32,6 @@ commit d51329ad0. They keep the column `effactor_rounds.items_at_end`, which onl
 uses. Older stores lack `REQUIRED_COLUMN`.
 """
 
-from __future__ import annotations
-
 import re
 from functools import cache
 from importlib.resources import files

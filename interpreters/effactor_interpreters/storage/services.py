@@ -21,19 +21,19 @@ Rejected:
 * More rows in `effactor_service`. Earlier workers compare their name with each row.
 """
 
-from __future__ import annotations
-
 import sys
-from typing import TYPE_CHECKING, Final, NamedTuple
+from collections.abc import Collection, Iterable, Mapping
+from typing import Final, NamedTuple
 
 from effactor._internal.quoting import quoted
 from effactor_interpreters.storage.outbox.needs import Need, is_need
-from effactor_interpreters.storage.transactions import as_key, execute, execute_many, lock
-
-if TYPE_CHECKING:
-    from collections.abc import Collection, Iterable, Mapping
-
-    from effactor_interpreters.storage.transactions import Transaction
+from effactor_interpreters.storage.transactions import (
+    Transaction,
+    as_key,
+    execute,
+    execute_many,
+    lock,
+)
 
 _SEPARATOR: Final = "+"
 _ALL_CLASSES: Final = "classes"  # the subject of the row that has the packages of all classes

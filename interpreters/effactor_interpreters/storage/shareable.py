@@ -18,20 +18,15 @@ tests/storage/test_serial_order.py checks each kind: random members must leave t
 results as if they had run one after another. It fails for a kind that it does not know.
 """
 
-from __future__ import annotations
-
+from collections.abc import Callable
 from dataclasses import dataclass
 from enum import Enum, auto
-from typing import TYPE_CHECKING, Generic, TypeAlias, final
-
-from effactor._internal.typevars import A
+from typing import TYPE_CHECKING, final
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
     from effactor_interpreters.storage.transactions import Transaction
 
-Key: TypeAlias = str | tuple[str, str]
+type Key = str | tuple[str, str]
 """Names the rows of a transaction: a run's id, an actor's name, or a sender and its receiver."""
 
 
@@ -58,7 +53,7 @@ class Kind(Enum):
 
 @final
 @dataclass(slots=True)
-class Shareable(Generic[A]):
+class Shareable[A]:
     """Creates a transaction, like *make* does. Pass it to a `Database` in place of *make*."""
 
     kind: Kind

@@ -6,16 +6,12 @@ Invariants:
 * No store is opened under a corrected name while a file with the name as written has data.
 """
 
-from __future__ import annotations
-
 import os
 import re
-from typing import Final, TypeVar
+from typing import Final
 from urllib.parse import unquote
 
 from effactor._internal.arguments import check_type
-
-T = TypeVar("T")
 
 _SERVER: Final = re.compile(r"(?i)://|^\s*postgres[\w+]*:|password\s*=")
 """Matches a server URL, even a misspelled one.
@@ -52,7 +48,7 @@ def is_url(where: object) -> bool:
     return _SERVER.search(str(where)) is not None
 
 
-def plain_address(where: T) -> T | str:
+def plain_address[T](where: T) -> T | str:
     """Convert a SQLAlchemy URL to a path or a plain Postgres URL, and strip a server's URL.
 
     Other values are returned unchanged. A path stays as it is written, for `file_name_of`.

@@ -7,13 +7,12 @@ exceptions of the user's library, so that the user's retry logic recognizes them
 No database library is imported here: if the user has a connection, its library is already loaded.
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
 import sys
+from collections.abc import Awaitable, Callable, Generator, Mapping, Sequence
 from concurrent.futures import Executor, ThreadPoolExecutor
-from contextlib import nullcontext
+from contextlib import AbstractContextManager, nullcontext
 from contextvars import copy_context
 from functools import lru_cache, partial
 from importlib import import_module
@@ -24,7 +23,6 @@ from typing import (
     NamedTuple,
     Protocol,
     TypeAlias,
-    TypeVar,
     final,
     runtime_checkable,
 )
@@ -34,17 +32,13 @@ from effactor_interpreters.storage.django_databases import (
     is_django_connection,
 )
 from effactor_interpreters.storage.postgres.schema import in_schema
+from effactor_interpreters.storage.transactions import Row, Transaction
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Generator, Mapping, Sequence
-    from contextlib import AbstractContextManager
-
     from effactor_interpreters.storage.postgres.pool import AsyncpgConnection
-    from effactor_interpreters.storage.transactions import Row, Transaction
 
-A = TypeVar("A")
 
-Foreign: TypeAlias = Any
+type Foreign = Any
 """An object from Django, psycopg or psycopg2. It is `Any`, because none of them is a dependency."""
 
 _PARAMETER: Final = re.compile(r"\$(\d+)")
@@ -134,7 +128,9 @@ def _check_postgres(vendor: str) -> None:
         )
 
 
-async def _run_blocking(caller: Executor | None, given: object, function: Callable[[Any], A]) -> A:
+async def _run_blocking[A](
+    caller: Executor | None, given: object, function: Callable[[Any], A]
+) -> A:
     """Run the blocking call `function(given)` on the *caller* executor, or in a new thread."""
     # Use a dedicated thread, because both alternatives can deadlock. On the event loop, the call
     # could block on a database lock that another task holds. A shared thread pool could fill up
@@ -165,7 +161,7 @@ class _Query(NamedTuple):
     values: Mapping[str, object]
 
 
-def _queries(schema: str, transaction: Transaction[A]) -> Generator[_Query, Sequence[Row], A]:
+def _queries[A](schema: str, transaction: Transaction[A]) -> Generator[_Query, Sequence[Row], A]:
     """Yield a transaction's queries one by one. The caller sends back each query's rows."""
     try:
         statement = next(transaction)
@@ -180,7 +176,7 @@ def _queries(schema: str, transaction: Transaction[A]) -> Generator[_Query, Sequ
         return outcome
 
 
-def _run(
+def _run[A](
     queries: Generator[_Query, Sequence[Row], A], fetch: Callable[[_Query], Sequence[Row]]
 ) -> A:
     try:
@@ -206,7 +202,7 @@ class OfAsyncpg:
     def __init__(self, connection: AsyncpgConnection) -> None:
         self._connection = connection
 
-    async def run(self, schema: str, transaction: Transaction[A]) -> A:
+    async def run[A](self, schema: str, transaction: Transaction[A]) -> A:
         """Run *transaction* in a savepoint of the user's transaction."""
         if not self._connection.is_in_transaction():
             raise ValueError(
@@ -223,7 +219,7 @@ class OfAsyncpg:
         await self._connection.execute(f"RELEASE {_SAVEPOINT}")
         return outcome
 
-    async def _run_statements(self, schema: str, transaction: Transaction[A]) -> A:
+    async def _run_statements[A](self, schema: str, transaction: Transaction[A]) -> A:
         try:
             statement = next(transaction)
             while True:
@@ -251,13 +247,13 @@ class OfSqlAlchemy:
     def __init__(self, run_sync: Callable[[Callable[[Any], Any]], Awaitable[Any]]) -> None:
         self._run_sync = run_sync
 
-    async def run(self, schema: str, transaction: Transaction[A]) -> A:
+    async def run[A](self, schema: str, transaction: Transaction[A]) -> A:
         """Run *transaction* in a savepoint of the user's transaction."""
         outcome: A = await self._run_sync(partial(_in_sqlalchemy, _queries(schema, transaction)))
         return outcome
 
 
-def _in_sqlalchemy(queries: Generator[_Query, Sequence[Row], A], given: Any) -> A:
+def _in_sqlalchemy[A](queries: Generator[_Query, Sequence[Row], A], given: Any) -> A:
     sqlalchemy = import_module("sqlalchemy")  # see `extra_types`
     connection = given if isinstance(given, sqlalchemy.Connection) else given.connection()
     _check_postgres(connection.dialect.name)
@@ -333,12 +329,14 @@ class OfPsycopg:
         self._caller = caller
         self._errors = errors
 
-    async def run(self, schema: str, transaction: Transaction[A]) -> A:
+    async def run[A](self, schema: str, transaction: Transaction[A]) -> A:
         """Run *transaction* in a savepoint of the user's transaction."""
         in_savepoint = partial(self._in_savepoint, _queries(schema, transaction))
         return await _run_blocking(self._caller, self._connection, in_savepoint)
 
-    def _in_savepoint(self, queries: Generator[_Query, Sequence[Row], A], connection: Foreign) -> A:
+    def _in_savepoint[A](
+        self, queries: Generator[_Query, Sequence[Row], A], connection: Foreign
+    ) -> A:
         with self._errors, _cursor_of(connection) as cursor:
 
             def fetch(query: _Query) -> Sequence[Row]:
@@ -364,7 +362,7 @@ class OfAsyncPsycopg:
     def __init__(self, connection: Foreign) -> None:
         self._connection = connection
 
-    async def run(self, schema: str, transaction: Transaction[A]) -> A:
+    async def run[A](self, schema: str, transaction: Transaction[A]) -> A:
         """Run *transaction* in a savepoint of the user's transaction."""
         queries = _queries(schema, transaction)
         async with _cursor_of(self._connection) as cursor:
@@ -385,14 +383,14 @@ class OfAsyncPsycopg:
                     return outcome
 
 
-UserConnection: TypeAlias = OfAsyncpg | OfSqlAlchemy | OfPsycopg | OfAsyncPsycopg
+UserConnection: TypeAlias = OfAsyncpg | OfSqlAlchemy | OfPsycopg | OfAsyncPsycopg  # noqa: UP040
 
 
 @runtime_checkable
 class TakesConnections(Protocol):
     """A database that can join a user's transaction: Postgres, or its simulated replacement."""
 
-    async def write_within(
+    async def write_within[A](
         self, connection: UserConnection, make: Callable[[], Transaction[A]]
     ) -> A:
         """Run our statements inside the transaction that is open on a user's connection."""
@@ -409,6 +407,6 @@ class FollowsCommits(Protocol):
 
     after_commit: Callable[[], None]
 
-    def write_now(self, make: Callable[[], Transaction[A]]) -> A:
+    def write_now[A](self, make: Callable[[], Transaction[A]]) -> A:
         """Commit a transaction within the current step of the simulation."""
         ...

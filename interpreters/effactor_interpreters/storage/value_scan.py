@@ -6,23 +6,19 @@ Invariants:
 * A page has only small values. A large value is read by itself, so the memory is bounded.
 """
 
-from __future__ import annotations
-
 import ast
+from collections.abc import AsyncIterator, Sequence
 from functools import partial
-from typing import TYPE_CHECKING, Final, Literal, NamedTuple, TypeAlias
+from typing import TYPE_CHECKING, Final, Literal, NamedTuple
 
 from effactor_interpreters.storage.outbox.entries import TIMER_PREFIX
-from effactor_interpreters.storage.transactions import execute
+from effactor_interpreters.storage.transactions import Row, execute
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Sequence
-
     from effactor_interpreters.storage.database import Database
-    from effactor_interpreters.storage.transactions import Row
 
-Noun: TypeAlias = Literal["states", "timers", "outbox entries", "replies"]
-Receiver: TypeAlias = Literal["program", "topic", "other"]
+type Noun = Literal["states", "timers", "outbox entries", "replies"]
+type Receiver = Literal["program", "topic", "other"]
 
 PAGE_ROWS: Final = 500
 LONGEST_IN_PAGE: Final = 4_000  # characters, so that a page has at most 2 million

@@ -4,8 +4,6 @@ The public addresses are set only in `[project.urls]` of pyproject.toml, and rea
 package through its metadata.
 """
 
-from __future__ import annotations
-
 from urllib.parse import urlsplit
 
 # The names that RFC 2606 reserves for examples: https://www.rfc-editor.org/rfc/rfc2606

@@ -6,10 +6,7 @@ test runs normally instead, so that a module-level mark can be used with anyio t
 Invariant: `reset` is called before each run, and only while this process has locked the databases.
 """
 
-from __future__ import annotations
-
 from contextlib import ExitStack
-from typing import TYPE_CHECKING
 
 import pytest
 
@@ -25,11 +22,9 @@ from effactor_interpreters.testing.scenarios import (
     shared_async_fixtures,
 )
 from effactor_interpreters.testing.server_options import ServerOptions
+from effactor_interpreters.testing.session_summary import Finding
 from effactor_interpreters.testing.shared_loops import SharedLoopWatch
 from effactor_interpreters.testing.stash_keys import SERVER_OPTIONS
-
-if TYPE_CHECKING:
-    from effactor_interpreters.testing.session_summary import Finding
 
 
 class ExploredItem:

@@ -4,15 +4,15 @@ pytest calls them for each test, also in projects that do not use effactor. So t
 of effactor only when a test needs it: see the invariants in `plugin`.
 """
 
-from __future__ import annotations
-
 import signal
 import sys
 from collections import Counter
+from collections.abc import Generator
 from contextlib import ExitStack, closing, contextmanager
 from dataclasses import asdict
 from importlib import import_module
 from threading import current_thread, main_thread
+from types import FrameType
 from typing import TYPE_CHECKING
 
 import pytest
@@ -20,6 +20,7 @@ import pytest
 from effactor_interpreters.current_test import Remarks, collect_remarks, without_complaints
 from effactor_interpreters.testing import session_summary
 from effactor_interpreters.testing.options import (
+    TimeoutSettings,
     add_races_option,
     has_unknown_races,
     ini_settings,
@@ -45,11 +46,8 @@ from effactor_interpreters.testing.stash_keys import (
 from effactor_interpreters.testing.terminal import terminal_of
 
 if TYPE_CHECKING:
-    from collections.abc import Generator
     from pdb import Pdb
-    from types import FrameType
 
-    from effactor_interpreters.testing.options import TimeoutSettings
 
 _FINDING = pytest.StashKey[Finding]()
 _REMARKS = pytest.StashKey[Remarks]()
@@ -211,7 +209,7 @@ def pytest_runtest_call(item: pytest.Item) -> Generator[None, object, object]:
     return result
 
 
-def pytest_enter_pdb(config: pytest.Config, pdb: Pdb) -> None:
+def pytest_enter_pdb(config: pytest.Config, pdb: "Pdb") -> None:  # noqa: UP037 - pluggy reads it
     """Make the prompt visible during a search. pytest does that only if it captures output."""
     stdout = config.stash.get(SILENCED_STDOUT, None)
     if stdout is not None and config.getoption("capture", "no") == "no":

@@ -9,8 +9,6 @@ simulations count against the test's deadline. See `control.py` and `core.py` in
 https://github.com/HypothesisWorks/hypothesis
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable, Coroutine, Generator, Iterable, Sequence
 from math import fsum
@@ -25,7 +23,6 @@ from hypothesis.errors import HypothesisException, StopTest
 from effactor._internal.arguments import Duration, to_seconds
 from effactor._internal.context_managers import contextmanager
 from effactor._internal.reader.usages import drops_result
-from effactor._internal.typevars import A
 from effactor.faults._budget import Faults
 from effactor.programs._program import Program
 from effactor_interpreters.current_test import (
@@ -211,13 +208,13 @@ class World:
     # The overloads overlap, because the result type `A` could itself be a coroutine. Type checkers
     # use the first overload that matches.
     @overload
-    def run(
+    def run[A](
         self, scenario: Program[A, Any] | Callable[[Simulation], Coroutine[Any, Any, A]]
     ) -> A: ...
     @overload
-    def run(self, scenario: Callable[[], Coroutine[Any, Any, A]]) -> A: ...
+    def run[A](self, scenario: Callable[[], Coroutine[Any, Any, A]]) -> A: ...
     @overload
-    def run(self, scenario: Callable[[Simulation], A]) -> A: ...
+    def run[A](self, scenario: Callable[[Simulation], A]) -> A: ...
     def run(self, scenario: Program[Any, Any] | Scenario) -> Any:
         """Run a program or a scenario in a new simulation.
 
@@ -274,7 +271,7 @@ class World:
                 examples.end_analysis()
         raise error
 
-    def run_all(self, programs: Iterable[Program[A, Any]]) -> list[A]:
+    def run_all[A](self, programs: Iterable[Program[A, Any]]) -> list[A]:
         """Run programs concurrently in a new simulation, until all have ended.
 
         Args:

@@ -8,9 +8,8 @@ Rejected: `check_all_laws` with a patched `Program.__eq__`, which would change `
 and an `==` that runs programs, because building and comparing a program must do nothing.
 """
 
-from __future__ import annotations
-
 import inspect
+from collections.abc import Callable
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast, final, override
 from zlib import crc32
@@ -27,8 +26,6 @@ from effactor.programs._structure import require_program
 from effactor_interpreters.simulation.scenario.run import simulate
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
     from returns.primitives.laws import Law
 
 

@@ -3,8 +3,6 @@
 effactor does not depend on pytest, so pip installs it beside any release.
 """
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

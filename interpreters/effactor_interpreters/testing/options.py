@@ -1,25 +1,19 @@
 """The settings of an exploration, from pytest's command line, marks and configuration file."""
 
-from __future__ import annotations
-
 import argparse
 import difflib
 import os
+from collections.abc import Callable
 from contextlib import suppress
 from datetime import timedelta
 from pathlib import Path
 from tempfile import mkdtemp
-from typing import TYPE_CHECKING, Any, Final, Protocol, Self, TypeVar
+from typing import Any, Final, Protocol, Self
 
 import pytest
 
 from effactor_interpreters.testing.server_options import without_passwords
 from effactor_interpreters.testing.sim_fixture import our_marks
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-T = TypeVar("T")
 
 SCHEDULES: Final = 1000
 """The default number of schedules to try for each test."""
@@ -35,7 +29,9 @@ class TimeoutSettings(Protocol):
     def _replace(self, *, timeout: float) -> Self: ...
 
 
-def _reader(read: Callable[[str], T], what: str, fits: Callable[[T], bool]) -> Callable[[str], T]:
+def _reader[T](
+    read: Callable[[str], T], what: str, fits: Callable[[T], bool]
+) -> Callable[[str], T]:
     def checked(text: str) -> T:
         with suppress(ValueError):
             if fits(value := read(text)):

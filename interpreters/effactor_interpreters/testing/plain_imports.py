@@ -9,16 +9,14 @@ that module. So we need this finder until a plugin can exempt a whole package:
 https://docs.pytest.org/en/stable/how-to/writing_plugins.html#assertion-rewriting
 """
 
-from __future__ import annotations
-
 import sys
+from collections.abc import Sequence
 from contextlib import suppress
+from types import ModuleType
 from typing import TYPE_CHECKING, Final
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
     from importlib.machinery import ModuleSpec
-    from types import ModuleType
 
     import pytest
 

@@ -13,9 +13,7 @@ Invariants:
   If the project or another plugin declares the same name, it wins.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from collections.abc import Callable, Sequence
 
 import pytest
 
@@ -26,9 +24,6 @@ from effactor_interpreters.testing.server_options import (
     configured_reset,
     configured_servers,
 )
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
 
 
 def pytest_addoption(parser: pytest.Parser, pluginmanager: pytest.PytestPluginManager) -> None:

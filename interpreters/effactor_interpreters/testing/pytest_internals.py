@@ -10,8 +10,6 @@ https://github.com/pytest-dev/pytest/blob/9.2.0/src/_pytest/runner.py
 https://github.com/pytest-dev/pytest/blob/9.2.0/src/_pytest/unittest.py
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from effactor._internal.private_names import Defined, PrivateNames, Used

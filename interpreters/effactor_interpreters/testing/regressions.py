@@ -4,16 +4,12 @@ Each line holds a token and a test name, and the line above it holds a comment. 
 for version control, so it contains no dates, and unchanged lines stay as they are.
 """
 
-from __future__ import annotations
-
 import os
 import tempfile
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence
+from typing import Final
 
 FOLDER: Final = Path(".effactor") / "regressions"
 

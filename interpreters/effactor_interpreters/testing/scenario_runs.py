@@ -1,13 +1,12 @@
 """Run one test in the simulator: replay its saved tokens, explore schedules, report a failure."""
 
-from __future__ import annotations
-
 import logging
 import math
 import os
 import re
 import shlex
 import sys
+from collections.abc import Generator, Iterator
 from contextlib import redirect_stderr, redirect_stdout
 from dataclasses import replace
 from pathlib import Path
@@ -35,6 +34,7 @@ from effactor_interpreters.simulation.exploration.announcing import shown_analys
 from effactor_interpreters.simulation.exploration.explore import (
     SearchRequest,
     SimulationFailure,
+    Verdict,
     checked_request,
     explore,
     failure_of,
@@ -51,23 +51,18 @@ from effactor_interpreters.simulation.scenario.arguments import (
     check_count,
     scenario_name,
 )
-from effactor_interpreters.simulation.scenario.run import MAX_STEPS
+from effactor_interpreters.simulation.scenario.run import MAX_STEPS, SimulatedRun
 from effactor_interpreters.simulation.shrinking.shrink import same_finding
 from effactor_interpreters.testing.options import folder_of_pages, settings_of
 from effactor_interpreters.testing.regressions import SavedToken, saved_tokens
 from effactor_interpreters.testing.scenarios import scenario_of
-from effactor_interpreters.testing.server_options import without_passwords
+from effactor_interpreters.testing.server_options import ServerOptions, without_passwords
 from effactor_interpreters.testing.session_summary import Finding, ProgressLine
 from effactor_interpreters.testing.stash_keys import SILENCED_STDOUT
 from effactor_interpreters.testing.terminal import uncaptured
 from effactor_interpreters.testing.time_limit import TimeLimit
 
 if TYPE_CHECKING:
-    from collections.abc import Generator, Iterator
-
-    from effactor_interpreters.simulation.exploration.explore import Verdict
-    from effactor_interpreters.simulation.scenario.run import SimulatedRun
-    from effactor_interpreters.testing.server_options import ServerOptions
     from effactor_interpreters.testing.shared_loops import SharedLoopWatch
 
 

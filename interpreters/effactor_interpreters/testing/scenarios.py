@@ -10,18 +10,17 @@ public way to replace its `asyncio.Runner`:
 https://github.com/python/cpython/blob/v3.14.8/Lib/unittest/async_case.py
 """
 
-from __future__ import annotations
-
 import asyncio
 import inspect
 import os
 import shutil
 import sys
+from collections.abc import Awaitable, Callable, Coroutine, Generator
 from contextlib import nullcontext
 from functools import partial
 from inspect import isasyncgenfunction, iscoroutinefunction
 from types import SimpleNamespace
-from typing import TYPE_CHECKING, Any, Final, TypeAlias, cast
+from typing import TYPE_CHECKING, Any, Final, cast
 from unittest import IsolatedAsyncioTestCase
 
 import pytest
@@ -29,8 +28,9 @@ import pytest
 from effactor._internal.context_managers import contextmanager
 from effactor._internal.private_names import PYTHON, PrivateNames, Used
 from effactor.programs._call import is_async_def
+from effactor_interpreters.runtime.state.system import System
 from effactor_interpreters.simulation.events.events import SCENARIO
-from effactor_interpreters.simulation.sandbox.loop import declare_test
+from effactor_interpreters.simulation.sandbox.loop import SimulatedLoop, declare_test
 from effactor_interpreters.storage.django_databases import django_test_servers
 from effactor_interpreters.testing.pytest_internals import (
     TestCaseFunction,
@@ -40,10 +40,6 @@ from effactor_interpreters.testing.server_options import ServerOptions
 from effactor_interpreters.testing.sim_fixture import our_marks
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Coroutine, Generator
-
-    from effactor_interpreters.runtime.state.system import System
-    from effactor_interpreters.simulation.sandbox.loop import SimulatedLoop
     from effactor_interpreters.simulation.scenario.simulation import Simulation
 
 _UNITTEST: Final = PrivateNames(
@@ -55,10 +51,10 @@ _UNITTEST: Final = PrivateNames(
 )
 
 
-Internals: TypeAlias = Any
+type Internals = Any
 """A pytest object whose private attributes we use. Their types differ between pytest versions."""
 
-_Caller: TypeAlias = "Callable[[Callable[[], Any]], Any]"
+type _Caller = Callable[[Callable[[], Any]], Any]
 """A helper that calls a given function, possibly in another thread, and returns its result."""
 
 SIM = pytest.StashKey["Simulation | None"]()

@@ -4,8 +4,6 @@ The *whole suite* is what a plain `pytest` runs in the project's root folder. So
 `addopts` belong to the suite, and `pytest tests` is the whole suite if all tests are in `tests`.
 """
 
-from __future__ import annotations
-
 from argparse import ArgumentParser
 from collections.abc import Iterator
 from pathlib import Path

@@ -7,21 +7,15 @@ module level.
 Invariant: the report of a test with servers contains no passwords from URLs.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import os
 import pkgutil
 import re
 import string
-from typing import TYPE_CHECKING, Final, TypeVar, cast
+from collections.abc import Callable, Sequence
+from typing import Final, cast
 
 import pytest
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-
-T = TypeVar("T")
 
 _PASSWORD: Final = re.compile(r"(://[^/\s:]*:)[^\s'\"]+(?=@)|([?&]password=)[^&\s'\"]+")
 # An ini file has both signs. Without a space beside it, a sign may be part of a route or a URL.
@@ -89,7 +83,7 @@ def configured_reset(config: pytest.Config) -> Callable[[], object] | None:
     return reset
 
 
-def without_passwords(value: T) -> T:
+def without_passwords[T](value: T) -> T:
     """Mask URL passwords in a string, or recursively in lists, tuples and dataclasses.
 
     Passwords can get into a report because pytest prints the test's source, its marks, and call

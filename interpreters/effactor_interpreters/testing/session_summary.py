@@ -4,21 +4,16 @@
 not import pytest.
 """
 
-from __future__ import annotations
-
 from collections import Counter
+from collections.abc import Callable, Generator, Iterator, Mapping
 from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import dataclass, field, replace
 from time import perf_counter
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 from effactor_interpreters.current_test import UnusedFake, Warnings
 from effactor_interpreters.testing.regressions import SavedToken
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Generator, Iterator, Mapping
-
 
 _MAX_NAMED_TIMERS: Final = 3  # the maximum number of timers that the summary lists by name
 

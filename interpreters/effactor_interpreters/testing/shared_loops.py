@@ -15,11 +15,10 @@ asyncio has no hook for either event, so we patch its classes. The patches can g
 https://github.com/python/cpython/blob/v3.14.8/Lib/asyncio/selector_events.py
 """
 
-from __future__ import annotations
-
 import asyncio
 import threading
-from typing import TYPE_CHECKING, Final
+from collections.abc import Callable, Generator, Iterator
+from typing import Final
 
 import pytest
 
@@ -27,10 +26,6 @@ from effactor._internal.context_managers import contextmanager
 from effactor_interpreters.simulation.internals.current import is_simulated
 from effactor_interpreters.simulation.sandbox.call_sites import call_site
 from effactor_interpreters.simulation.sandbox.escapes import escape
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Generator, Iterator
-
 
 _SENDING: Final = ("write", "writelines", "sendto")
 

@@ -10,16 +10,13 @@ Without `_fixtureinfo`, our fixture runs as an ordinary one, and `pytest_interna
 problem. Without the names in `_FIXTURE_MARKERS`, our fixture may hide that of another plugin.
 """
 
-from __future__ import annotations
-
+from collections.abc import Iterable
 from inspect import getattr_static, getmembers_static, iscoroutinefunction
 from typing import TYPE_CHECKING, Final
 
 import pytest
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
-
     from effactor_interpreters.simulation.scenario.simulation import Simulation
 
 MARK_DECLARATION: Final = (

@@ -3,8 +3,6 @@
 They are not beside their types, because those modules must load on pytest 6, which has no stash.
 """
 
-from __future__ import annotations
-
 from typing import Final, TextIO
 
 import pytest

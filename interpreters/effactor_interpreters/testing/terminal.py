@@ -3,20 +3,16 @@
 To repeat pytest's line of progress, we read a private attribute of its writer.
 """
 
-from __future__ import annotations
-
 import sys
+from collections.abc import Generator
 from contextlib import contextmanager, nullcontext
 from functools import partial
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 import pytest
 
 from effactor._internal.private_names import PrivateNames, Used
 from effactor_interpreters.current_test import Terminal
-
-if TYPE_CHECKING:
-    from collections.abc import Generator
 
 _PYTEST: Final = PrivateNames(
     "the notice of a slow analysis",

@@ -17,27 +17,23 @@ Invariants:
 * After the search, pytest-timeout's own timer covers the teardown.
 """
 
-from __future__ import annotations
-
 import math
 import signal
 import sys
 import threading
+from collections.abc import Generator
 from contextlib import ExitStack, suppress
 from time import perf_counter
-from typing import TYPE_CHECKING, Final
+from types import FrameType
+from typing import Final
+
+import pytest
 
 from effactor._internal.context_managers import contextmanager
 from effactor_interpreters.fibers.diagnosis.user_code import is_user_file
 from effactor_interpreters.simulation.exploration.interruption import SearchInterrupted
 from effactor_interpreters.simulation.internals.current import is_simulated
 from effactor_interpreters.testing.stash_keys import TIMEOUT_SETTINGS
-
-if TYPE_CHECKING:
-    from collections.abc import Generator
-    from types import FrameType
-
-    import pytest
 
 _TICK: Final = 0.002
 """The seconds between repeated SIGALRM signals, once the time limit has passed."""

@@ -1,8 +1,7 @@
 """Agents that several tests of the engine use, and what runs a test in a world."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
@@ -15,12 +14,7 @@ from effactor.compat.autogen import (
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
-    from typing import TypeVar
-
     from worlds import World
-
-    A = TypeVar("A")
 
 
 @dataclass(frozen=True)
@@ -78,6 +72,6 @@ async def engine_with(seen: list[Any], *types: str, **options: Any) -> LocalAgen
     return engine
 
 
-def run(world: World, body: Callable[[], Awaitable[A]]) -> A:
+def run[A](world: World, body: Callable[[], Awaitable[A]]) -> A:
     """Run a test whose engine makes its own system, in a world."""
     return world.run(lambda _system: body())

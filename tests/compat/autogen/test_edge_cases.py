@@ -1,7 +1,5 @@
 """Edge cases of the engine: stops, cancellations, failing builders and simultaneous messages."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from dataclasses import replace

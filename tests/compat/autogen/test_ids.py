@@ -1,6 +1,6 @@
 """Names of agents and channels, who receives what is published, and which handler takes it."""
 
-from __future__ import annotations
+from __future__ import annotations  # noqa: TID251 - these tests cover users who write it
 
 import asyncio
 import functools

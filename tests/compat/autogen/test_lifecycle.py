@@ -1,7 +1,5 @@
 """Starting, stepping, stopping, closing; building agents; their states."""
 
-from __future__ import annotations
-
 import asyncio
 import functools
 import warnings

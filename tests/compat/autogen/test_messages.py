@@ -1,7 +1,5 @@
 """Sending and publishing: order, replies, errors, overlapping handlers, ids."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any, cast
 

@@ -1,14 +1,12 @@
 """The log of an engine as JSON, and its spans through OpenTelemetry."""
 
-from __future__ import annotations
-
 import json
 import logging
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from compat.autogen.agents import ONE, Fail, Note, Quick, Recorder, run
-from opentelemetry.sdk.trace import TracerProvider
+from opentelemetry.sdk.trace import ReadableSpan, TracerProvider
 from opentelemetry.sdk.trace.export import SimpleSpanProcessor
 from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanExporter
 from opentelemetry.trace import SpanKind
@@ -25,9 +23,6 @@ from effactor.compat.autogen import (
     MessageSerializer,
     TopicSubscription,
 )
-
-if TYPE_CHECKING:
-    from opentelemetry.sdk.trace import ReadableSpan
 
 pytestmark = in_one_of_each
 

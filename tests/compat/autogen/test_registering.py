@@ -1,17 +1,13 @@
 """Agents that the user has built, and the subscriptions that a registration leaves out."""
 
-from __future__ import annotations
-
 import asyncio
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from compat.autogen.agents import Note, Quick, Recorder, engine_with, run
+from worlds import World
 
 from effactor.compat.autogen import AgentId, LocalAgentEngine, TopicId, type_subscription
-
-if TYPE_CHECKING:
-    from worlds import World
 
 
 @type_subscription("news")

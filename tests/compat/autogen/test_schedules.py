@@ -1,7 +1,5 @@
 """Whatever the order: one agent for an id, nothing lost or handled twice, and every call ends."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

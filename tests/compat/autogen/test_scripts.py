@@ -1,10 +1,9 @@
 """A `main` that makes its own engine runs with `asyncio.run` and in the simulator."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Callable, Coroutine
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
@@ -19,10 +18,7 @@ from effactor.compat.autogen import (
 )
 from effactor.interpreters import simulate
 
-if TYPE_CHECKING:
-    from collections.abc import Callable, Coroutine
-
-    Main = Callable[[], Coroutine[Any, Any, list[int]]]
+type Main = Callable[[], Coroutine[Any, Any, list[int]]]
 
 
 @dataclass

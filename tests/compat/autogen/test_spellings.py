@@ -1,7 +1,5 @@
 """Programs for AutoGen run with other imports, and `process_next` steps through an engine."""
 
-from __future__ import annotations
-
 import asyncio
 from dataclasses import dataclass, replace
 from typing import Any, assert_type, override

@@ -1,7 +1,5 @@
 """The engine and other threads."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

@@ -1,7 +1,5 @@
 """`EventBus`: every subscriber gets each message, and no error is lost."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

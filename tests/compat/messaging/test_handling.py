@@ -1,7 +1,5 @@
 """Messages in limited time, and several at once."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

@@ -1,7 +1,5 @@
 """`AsyncMessageQueue`: the most urgent message first, equal ones in their order."""
 
-from __future__ import annotations
-
 import asyncio
 from datetime import UTC, datetime
 

@@ -1,7 +1,5 @@
 """One agent is called directly, behind a queue, and by an event bus."""
 
-from __future__ import annotations
-
 import asyncio
 
 from worlds import World

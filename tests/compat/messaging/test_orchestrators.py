@@ -1,9 +1,7 @@
 """Orchestrators: each sender gets its response, whatever agents and other senders do."""
 
-from __future__ import annotations
-
 import asyncio
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 import pytest
 from effort import SEED, scaled
@@ -21,8 +19,6 @@ from effactor.compat.messaging import (
     handle_with_timeout,
 )
 from effactor.interpreters import explore
-
-Orchestrator = TypeVar("Orchestrator", bound=AsyncOrchestrator)
 
 both = pytest.mark.parametrize("kind", [AsyncOrchestrator, QueuedOrchestrator])
 
@@ -68,7 +64,7 @@ def wait(item: str = "", seconds: float = 0.1, priority: int = 0) -> AgentMessag
     return AgentMessage("wait", {"item": item, "seconds": seconds}, priority=Priority(priority))
 
 
-async def started(
+async def started[Orchestrator: AsyncOrchestrator](
     orchestrator: Orchestrator, *agents: BaseAsyncAgent, num_workers: int = 3
 ) -> Orchestrator:
     for agent in agents:

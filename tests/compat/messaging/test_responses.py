@@ -1,7 +1,5 @@
 """Messages, responses and errors are values."""
 
-from __future__ import annotations
-
 import pickle
 from typing import Any, cast
 

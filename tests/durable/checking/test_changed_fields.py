@@ -1,11 +1,10 @@
 """A deploy changes fields under runs and actors, and `check` tells beforehand what will not fit."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import AsyncGenerator
 from contextlib import asynccontextmanager, closing
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from class_versions import NEW_ORDER, OLD_ORDER, RENAMES, deployed, deployed_module
@@ -28,9 +27,6 @@ from effactor.topics import Codec, Encoded
 from effactor_interpreters.storage import value_scan
 from effactor_interpreters.storage.transactions import execute, execute_many
 from effactor_interpreters.storage.values import Values
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator
 
 on_databases = on_engines("sqlite", "postgres")
 RENAMED_ORDER = OLD_ORDER.replace("owner", "buyer")

@@ -1,14 +1,13 @@
 """Which changes a waiting run survives, and what a stuck run does."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 import sys
 import time
+from collections.abc import Callable
 from dataclasses import dataclass, make_dataclass
 from functools import partial
-from typing import TYPE_CHECKING, Any, override
+from typing import Any, override
 
 import pytest
 from lives import DAY, SUSPENDED, Book, Note, as_main, life, outsider, process, simulated, slow
@@ -46,9 +45,6 @@ from effactor.schedules import exponential, recurs, spaced
 from effactor.streams import stream_of
 from effactor.topics import free_publish, topic
 from effactor_interpreters.fibers.outcomes import FUEL
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 
 def call(number: int) -> Program[str]:

@@ -1,29 +1,21 @@
 """`check` names a run that new code would put past its deadline, and no other overdue run."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Callable
 from datetime import UTC, datetime, timedelta
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 from unittest.mock import patch
 
 import pytest
 from durable.every_engine import on_engines
 from format_6 import starting_in_format_6
-from lives import as_main, life, outsider, process, simulated, slow
+from lives import Engine, as_main, life, outsider, process, simulated, slow
 
-from effactor import free_call, free_sleep, free_wait_for_signal, gather, race
+from effactor import Program, free_call, free_sleep, free_wait_for_signal, gather, race
 from effactor.errors import RunStuck
 from effactor.programs import free_patched
 
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from lives import Engine
-
-    from effactor import Program
-
-    Body = Program[Any, Any, Any]
+type Body = Program[Any, Any, Any]
 
 SHIPPED: Final = free_wait_for_signal("shipped")
 MANY_WAITS: Final = gather([free_wait_for_signal(f"part {number}") for number in range(30)])

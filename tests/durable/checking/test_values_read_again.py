@@ -1,11 +1,11 @@
 """`check` names a run exactly if that run would come to a stored value that it cannot read."""
 
-from __future__ import annotations
-
 import asyncio
 import sys
+from collections.abc import Callable
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from pathlib import Path
+from typing import Any
 
 import pytest
 from durable.every_engine import on_engines, on_every_engine
@@ -18,6 +18,7 @@ from waiting import until
 from effactor import (
     Actor,
     Do,
+    Program,
     SendOptions,
     actormethod,
     fail,
@@ -36,12 +37,6 @@ from effactor.programs import Again, checkpoint, step_key
 from effactor.sqlalchemy import transaction
 from effactor_interpreters.durable.performing.performer import Performer
 from effactor_interpreters.durable.sql.engine_steps import EngineSteps
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from pathlib import Path
-
-    from effactor import Program
 
 
 @dataclass(frozen=True)

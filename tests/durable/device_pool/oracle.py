@@ -8,17 +8,20 @@
   so no grant is lost. Only a job that the test has interrupted may stop earlier.
 """
 
-from __future__ import annotations
-
+from collections.abc import Collection
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING
 
-from durable.device_pool.pool import Added, Attempt, Grant, Left, Received, Requested
-
-if TYPE_CHECKING:
-    from collections.abc import Collection
-
-    from durable.device_pool.pool import Event, Job, State
+from durable.device_pool.pool import (
+    Added,
+    Attempt,
+    Event,
+    Grant,
+    Job,
+    Left,
+    Received,
+    Requested,
+    State,
+)
 
 
 @dataclass

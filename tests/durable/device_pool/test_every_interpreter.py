@@ -3,10 +3,8 @@
 tests/durable/in_django/with_inboxes.py runs the same cases in Django.
 """
 
-from __future__ import annotations
-
 import asyncio
-from typing import TYPE_CHECKING
+from collections.abc import Callable
 
 import pytest
 from durable.device_pool.cases import ACTORS, CASES, WORKFLOWS, Case
@@ -18,10 +16,7 @@ from effactor import ActorSystem, Durable, Succeeded
 from effactor.interpreters import Simulation, dry_run, explore
 from effactor.testing import crash_sweep
 
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    Interpreter = Callable[[Case, pytest.FixtureRequest], None]
+type Interpreter = Callable[[Case, pytest.FixtureRequest], None]
 
 
 def live(case: Case, request: pytest.FixtureRequest) -> None:

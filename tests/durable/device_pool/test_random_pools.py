@@ -1,28 +1,23 @@
 """A pool grants devices to generated jobs, while replicas are killed. oracle.py says what holds."""
 
-from __future__ import annotations
-
 import asyncio
 from asyncio.subprocess import PIPE, Process
+from collections.abc import Generator
 from contextlib import AsyncExitStack, contextmanager
 from random import Random
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 import pytest
 from durable.device_pool import worker
+from durable.device_pool.oracle import Model
 from durable.device_pool.pool import ON_GRANT
 from durable.device_pool.trial import SERVICE, Trial
 from effort import SEED, seeds
 from run_module import command_for
+from temporal_node import TemporalNode
 
 from effactor import ActorSystem
 from effactor.interpreters import Simulation, simulate
-
-if TYPE_CHECKING:
-    from collections.abc import Generator
-
-    from durable.device_pool.oracle import Model
-    from temporal_node import TemporalNode
 
 SIMULATED_STORES: Final = ("postgresql://db/lab", "lab.db")
 REPLICAS: Final = 2

@@ -1,10 +1,10 @@
 """Draws jobs for one pool, runs them while processes are killed, and asks the oracle."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Callable
 from contextlib import suppress
-from typing import TYPE_CHECKING, Final, Protocol
+from random import Random
+from typing import Final, Protocol
 
 import pytest
 from durable.device_pool.oracle import Model, check
@@ -13,10 +13,6 @@ from waiting import TIMEOUT, until
 
 from effactor import ActorSystem, Durable, virtual
 from effactor.errors import ActorStopped, RunCancelled
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from random import Random
 
 SERVICE: Final = "lab"
 LANES: Final = 4

@@ -1,7 +1,5 @@
 """A replica for test_random_pools.py: `worker WHERE STORE`. It prints a line for each grant."""
 
-from __future__ import annotations
-
 import asyncio
 import sys
 from functools import partial

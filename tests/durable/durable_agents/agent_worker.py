@@ -4,20 +4,18 @@ It makes six requests to its model, and pays five invoices between them. Each ca
 file. The program forks a process for each life, because the imports take seconds.
 """
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import json
 import os
 import signal
 import sys
-from contextlib import nullcontext
+from contextlib import AbstractContextManager, nullcontext
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 from uuid import uuid4
 
-from pydantic_ai import Agent, ModelResponse, TextPart, ToolCallPart
+from pydantic_ai import Agent, ModelMessage, ModelResponse, TextPart, ToolCallPart
 from pydantic_ai.models.function import FunctionModel
 
 from effactor import ActorSystem, Do, program
@@ -25,11 +23,6 @@ from effactor.agents import PydanticAgent
 from effactor.durable import Durable
 from effactor.flow import agent
 from effactor.programs import step_key
-
-if TYPE_CHECKING:
-    from contextlib import AbstractContextManager
-
-    from pydantic_ai import ModelMessage
 
 INVOICES = 5
 

@@ -3,17 +3,18 @@
 To recover a run, a copy of its file is cut back to the state of a crash before the end of its step.
 """
 
-from __future__ import annotations
-
 import shutil
 import sqlite3
 from contextlib import closing
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, ClassVar, cast, override
+from pathlib import Path
+from typing import ClassVar, cast, override
 
 import hanging
 import pytest
+from pydantic_ai import Agent
 from pydantic_ai.capabilities import AbstractCapability
+from pydantic_ai.durable_exec import BaseDurabilityCapability
 from pydantic_ai.durable_exec.conformance import DurableEngineSuite, EngineRun
 
 from effactor import ActorSystem, Do, program
@@ -21,12 +22,6 @@ from effactor.agents import PydanticAgent
 from effactor.agents._pydantic_durability import CheckpointDurability
 from effactor.durable import Durable
 from effactor.flow import agent
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from pydantic_ai import Agent
-    from pydantic_ai.durable_exec import BaseDurabilityCapability
 
 pytestmark = pytest.mark.process
 

@@ -1,16 +1,15 @@
 """`PydanticAgent` in a durable run that is suspended in its last request, and resumed."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import sqlite3
 import sys
+from collections.abc import AsyncGenerator, Awaitable, Callable, Iterator
 from contextlib import closing, suppress
 from dataclasses import dataclass, field
 from importlib import import_module
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple, override
+from typing import Any, ClassVar, NamedTuple, override
 from uuid import UUID, uuid4
 
 import pytest
@@ -28,6 +27,7 @@ from pydantic_ai import (
     DeferredToolRequests,
     DeferredToolResults,
     FunctionToolset,
+    ModelMessage,
     ModelMessagesTypeAdapter,
     ModelResponse,
     ModelRetry,
@@ -68,11 +68,6 @@ from effactor.flow import agent
 from effactor.interpreters import explore
 from effactor.programs import checkpoint, step_key
 from effactor.testing import crash_sweep
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator, Awaitable, Callable, Iterator
-
-    from pydantic_ai import ModelMessage
 
 pytestmark = pytest.mark.process
 

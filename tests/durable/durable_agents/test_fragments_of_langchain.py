@@ -1,10 +1,10 @@
 """The page's middleware for LangChain pays once after a crash, and a random argument is stuck."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any
+from pathlib import Path
+from typing import Any
 from uuid import uuid4
 
 import pytest
@@ -22,10 +22,6 @@ from waiting import until
 from effactor import Actor, free_ask, free_call
 from effactor.errors import RunStuck
 from effactor.programs import checkpoint, step_attempt, step_key
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
-    from pathlib import Path
 
 pytestmark = pytest.mark.process
 

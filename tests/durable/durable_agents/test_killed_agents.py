@@ -1,18 +1,13 @@
 """A real process is killed in each call of an agent."""
 
-from __future__ import annotations
-
 import json
 import subprocess
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 from durable.durable_agents import agent_worker
 from durable.durable_agents.agent_worker import AgentSettings
 from run_module import command_for
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 pytestmark = pytest.mark.process
 

@@ -1,7 +1,5 @@
 """The form in which a tool's result stands in the messages of a `PydanticAgent`."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Any, override
 

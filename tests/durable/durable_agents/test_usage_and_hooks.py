@@ -1,20 +1,20 @@
 """A durable `PydanticAgent`: its usage, its tokens, and pydantic-ai's hooks for durable engines."""
 
-from __future__ import annotations
-
 import asyncio
 import re
+from collections.abc import AsyncIterable, AsyncIterator, Awaitable, Callable
 from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
 from inspect import getdoc
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, ClassVar, override
+from typing import Any, ClassVar, override
 
 import pytest
 from lives import as_main, life, process, simulated
 from pydantic_ai import (
     Agent,
+    ModelMessage,
     ModelResponse,
     PartStartEvent,
     RunContext,
@@ -33,11 +33,6 @@ from effactor.errors import RunStuck
 from effactor.flow import agent
 from effactor.programs import step_key
 from effactor.testing import crash_sweep
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterable, AsyncIterator, Awaitable, Callable
-
-    from pydantic_ai import ModelMessage
 
 pytestmark = pytest.mark.process
 

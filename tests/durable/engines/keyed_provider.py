@@ -1,7 +1,6 @@
 """A provider that records each call with its key, and ways to run its workflows on each engine."""
 
-from __future__ import annotations
-
+from collections.abc import AsyncGenerator, Callable, Coroutine
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
 from functools import wraps
@@ -9,20 +8,17 @@ from tempfile import TemporaryDirectory
 from typing import TYPE_CHECKING, Any, Final
 
 from durable.every_engine import ENGINES, on_engines
-from lives import ticking
+from lives import Engine, ticking
 from waiting import eventually
 
 from effactor import ActorSystem, Do, Program, free_call, program
 from effactor.programs import step_attempt, step_key
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator, Callable, Coroutine
-
-    from lives import Engine
-
     from effactor.durable import Durable, RunStatus
 
-    EngineTest = Callable[[Engine], Coroutine[Any, Any, None]]
+
+type EngineTest = Callable[[Engine], Coroutine[Any, Any, None]]
 
 
 @dataclass

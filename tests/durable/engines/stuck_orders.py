@@ -3,12 +3,11 @@
 The release "earlier" stores what a cause needs, "broken" gets stuck, and "fixed" is the remedy.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter, defaultdict
+from collections.abc import Callable
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple
+from typing import Any, Final, Literal, NamedTuple
 
 from lives import DAY
 from provoked import without_source_check
@@ -17,6 +16,7 @@ from effactor import (
     Actor,
     Do,
     Effect,
+    Program,
     fail,
     free_ask,
     free_call,
@@ -34,13 +34,8 @@ from effactor.coordination import Limit, Queue
 from effactor.errors import RunSuspended
 from effactor.programs import Again, checkpoint
 
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor import Program
-
-    AnyProgram = Program[Any, Any, Any]
-    Part = Callable[[str], AnyProgram]
+type AnyProgram = Program[Any, Any, Any]
+type Part = Callable[[str], AnyProgram]
 
 Release = Literal["earlier", "broken", "fixed"]
 Place = Literal["alone", "child", "fork", "round"]

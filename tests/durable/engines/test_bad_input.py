@@ -1,13 +1,13 @@
 """Wrong arguments and unusable files: one clear error each, and nothing stored is lost."""
 
-from __future__ import annotations
-
 import asyncio
 import sqlite3
+from collections.abc import Callable
 from contextlib import AsyncExitStack, closing, suppress
 from datetime import datetime
 from inspect import unwrap
-from typing import TYPE_CHECKING, Any
+from pathlib import Path
+from typing import Any
 
 import pytest
 from lives import DAY, Book, Note, as_main, engine_of, life, outsider, process, simulated
@@ -29,10 +29,6 @@ from effactor.errors import RunStuck, StoreFailed, Unencodable
 from effactor.programs import Sleep
 from effactor_interpreters.durable.sql import replica
 from effactor_interpreters.storage.sqlite import database as sqlite
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from pathlib import Path
 
 
 @program

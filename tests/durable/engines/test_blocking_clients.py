@@ -1,12 +1,11 @@
 """Blocking clients in durable runs, on each engine: `free_thread`, `retry(on=)`, and mistakes."""
 
-from __future__ import annotations
-
 import smtplib
 import threading
+from collections.abc import Callable, Coroutine
 from datetime import UTC, datetime
 from functools import wraps
-from typing import TYPE_CHECKING, Any
+from typing import Any
 from uuid import uuid4
 
 import pytest
@@ -16,14 +15,10 @@ from waiting import eventually, until
 
 from effactor import Do, Program, free_call, free_thread, free_wait_for_signal, program
 from effactor.coordination import Limit
+from effactor.durable import Durable
 from effactor.errors import RunStuck
 from effactor.programs import step_attempt, step_key
 from effactor.testing import crash_sweep
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Coroutine
-
-    from effactor.durable import Durable
 
 
 class Provider:

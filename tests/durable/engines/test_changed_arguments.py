@@ -1,10 +1,8 @@
 """A step that changes its arguments makes its run stuck, because a replay skips that change."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 import pytest
 from durable.every_engine import on_engines
@@ -12,17 +10,21 @@ from durable.generated.random_workflows import Node, Outside, changing_workflows
 from effort import scaled
 from format_6 import starting_in_format_6
 from hypothesis import given, settings
-from lives import as_main, life, outsider, process, simulated
+from lives import Engine, as_main, life, outsider, process, simulated
 
-from effactor import ActorSystem, Do, free_call, free_sleep, free_wait_for_signal, gather, program
+from effactor import (
+    ActorSystem,
+    Do,
+    Program,
+    free_call,
+    free_sleep,
+    free_wait_for_signal,
+    gather,
+    program,
+)
 from effactor.errors import RunCancelled, RunStuck
 from effactor.interpreters import simulate
 from effactor.testing import crash_sweep
-
-if TYPE_CHECKING:
-    from lives import Engine
-
-    from effactor import Program
 
 CHANGED: Final = "its step `inspect` has changed its arguments"
 calls: list[str] = []

@@ -4,11 +4,10 @@
 tables.
 """
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Callable
 from datetime import UTC, datetime, timedelta
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from durable.every_engine import also_under_run_free, on_every_engine
@@ -37,9 +36,6 @@ from effactor import (
 from effactor.coordination import Limit
 from effactor.errors import RunCancelled, RunStuck
 from effactor.programs import Again, free_cron, free_progress
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 SEEN: list[str] = []
 DOOR = Limit("door", 1)

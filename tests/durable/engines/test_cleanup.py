@@ -1,14 +1,13 @@
 """The five rules for cleanup, on each engine. `tests/fibers/test_cleanups.py` has no `Durable`."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import re
+from collections.abc import AsyncGenerator, Callable, Iterable
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, replace
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 import pytest
 from durable.engines.keyed_provider import (
@@ -23,7 +22,7 @@ from durable.engines.keyed_provider import (
     step,
     stuck,
 )
-from lives import DAY, Book, BusyError, Note, Read, as_main, ticking
+from lives import DAY, Book, BusyError, Engine, Note, Read, as_main, ticking
 from waiting import eventually, until
 
 from effactor import (
@@ -48,6 +47,7 @@ from effactor import (
     virtual,
 )
 from effactor.coordination import Limit, Queue
+from effactor.durable import Durable
 from effactor.errors import BranchesFailed, Failed, RunCancelled, RunStuck
 from effactor.programs import (
     Again,
@@ -60,15 +60,8 @@ from effactor.programs import (
     step_key,
 )
 
-if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator, Callable, Iterable
-
-    from lives import Engine
-
-    from effactor.durable import Durable
-
-    Bodies = dict[str, Program[Any, Any, Any]]
-    Wrapper = Callable[[Program[Any, Any]], Program[Any, Any]]
+type Bodies = dict[str, Program[Any, Any, Any]]
+type Wrapper = Callable[[Program[Any, Any]], Program[Any, Any]]
 
 ALWAYS: Final = 10_000  # calls that an outage lasts
 SKIPS: Final = "fail would skip the rest of that cleanup"

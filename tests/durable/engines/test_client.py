@@ -1,7 +1,5 @@
 """`DurableClient` on each engine, in threads and forks, and in a transaction of the user."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import inspect
@@ -9,15 +7,18 @@ import os
 import subprocess
 import sys
 import threading
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from importlib import import_module
-from typing import TYPE_CHECKING, Any, Final
+from pathlib import Path
+from typing import Any, Final
 from unittest.mock import Mock
 
 import pytest
 from durable.every_engine import ENGINES
 from lives import SERVICE, outsider, ticking
+from postgres_node import PostgresNode
 from sqlalchemy import create_engine
 from sqlalchemy.orm import scoped_session, sessionmaker
 from waiting import TIMEOUT, block_until, until
@@ -28,12 +29,6 @@ from effactor.errors import RunCancelled, RunStuck
 from effactor.interpreters import simulate
 from effactor.testing import crash_sweep
 from effactor_interpreters.runtime.interface.blocking import CallerThread, LoopThread
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-    from pathlib import Path
-
-    from postgres_node import PostgresNode
 
 BUGS: Final[list[Exception]] = []
 OTHERS: Final = "SELECT count(*) FROM pg_stat_activity WHERE datname = '{}'"

@@ -1,10 +1,9 @@
 """`Durable(handlers=handle(...))`: the handlers wrap each run, and are workflow code."""
 
-from __future__ import annotations
-
 import time
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from pathlib import Path
+from typing import Any
 
 import pytest
 from durable.engines.keyed_provider import act, on_each_engine, provider, reset, stuck
@@ -33,9 +32,6 @@ from effactor.testing import crash_sweep
 from effactor_interpreters.durable.records.programs import Programs
 from effactor_interpreters.durable.step_codec import StepCodec
 from effactor_interpreters.storage.values import Values
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 
 @dataclass(frozen=True)

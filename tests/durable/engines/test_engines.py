@@ -4,18 +4,18 @@
 forgets the run after each task, and the history of the run goes through the `Replayer`.
 """
 
-from __future__ import annotations
-
 import asyncio
 import sys
 import time
+from collections.abc import AsyncIterator, Awaitable
 from contextlib import suppress
 from dataclasses import dataclass
 from datetime import date
 from functools import partial
 from operator import attrgetter
+from pathlib import Path
 from types import ModuleType
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 import pytest
 from lives import DAY, Book, BusyError, Engine, Knock, Note, Read, as_main, let_fail, slow, ticking
@@ -56,10 +56,6 @@ from effactor.durable import Durable
 from effactor.errors import RunCancelled, RunStuck, RunSuspended
 from effactor.programs import Again, step_key
 from effactor.topics import free_publish, topic
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Awaitable
-    from pathlib import Path
 
 BOOK = virtual(Book, "b")
 NEWS = topic("news", str)

@@ -3,13 +3,13 @@
 tests/durable/device_pool compares the interpreters. These tests force the moments of one run.
 """
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Generator
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from pathlib import Path
+from typing import Any
 from unittest.mock import patch
 
 import pytest
@@ -45,10 +45,6 @@ from effactor_interpreters.durable.sql.engine import SqlEngine
 from effactor_interpreters.durable.sql.inbox import UNREAD_LIMIT
 from effactor_interpreters.runtime.actors.inboxes import inboxes_of
 from effactor_interpreters.storage.transactions import execute
-
-if TYPE_CHECKING:
-    from collections.abc import Generator
-    from pathlib import Path
 
 on_sql = on_engines("simulated", "sqlite", "postgres")
 

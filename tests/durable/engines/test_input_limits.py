@@ -4,13 +4,12 @@ The dashboard's inputs are in tests/durable/pages/test_security.py, and the comm
 tests/cli/test_hostile_arguments.py.
 """
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 from datetime import UTC, datetime
 from random import Random
-from typing import TYPE_CHECKING, Any, NamedTuple, override
+from typing import Any, NamedTuple, override
 
 import pytest
 from durable.every_engine import on_engines
@@ -37,9 +36,6 @@ from effactor.coordination import Limit
 from effactor.durable import DurableClient, RunStatus
 from effactor.errors import Unencodable
 from effactor.topics import free_publish, topic
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
 
 
 @program

@@ -1,13 +1,12 @@
 """What an attack from outside has found: each test failed once."""
 
-from __future__ import annotations
-
 import asyncio
 import sqlite3
 import sys
 from contextlib import AsyncExitStack, closing, suppress
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from pathlib import Path
+from typing import Any
 
 import pytest
 from lives import DAY, Book, Note, as_main, life, process, simulated, slow
@@ -26,9 +25,6 @@ from effactor import (
 from effactor.durable import Durable
 from effactor.errors import RunCancelled, RunStuck
 from effactor.interpreters import simulate
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 BOOK = virtual(Book, "b")
 

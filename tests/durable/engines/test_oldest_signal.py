@@ -1,26 +1,18 @@
 """Of several signals that have arrived, the oldest wins a durable run's race."""
 
-from __future__ import annotations
-
 import asyncio
-from typing import TYPE_CHECKING, Any
+from collections.abc import Iterable
+from typing import Any
 
 import pytest
 from durable.every_engine import on_every_engine
 from format_6 import starting_in_format_6
-from lives import as_main, outsider, process, simulated
+from lives import Engine, as_main, outsider, process, simulated
 from signal_races import ACTIONS, RACES, RIVALS, Job, jobs_until_stop, named
 
-from effactor import Do, free_call, free_sleep, free_wait_for_signal, gather, program, race
+from effactor import Do, Program, free_call, free_sleep, free_wait_for_signal, gather, program, race
 from effactor.programs import Again
 from effactor_interpreters.durable.sql.inbox import SIGNALS_PER_READ, UNREAD_LIMIT
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-
-    from lives import Engine
-
-    from effactor import Program
 
 
 async def result_after(signals: Iterable[str], body: Program[Any, Any, Any]) -> Any:

@@ -1,7 +1,5 @@
 """An id or a key that the user has chosen stands for one content, on every engine."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 from contextlib import nullcontext

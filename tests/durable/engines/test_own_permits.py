@@ -1,12 +1,11 @@
 """A run that may be waiting for its own permit logs one warning, and has a reason in its status."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
+from collections.abc import Callable, Generator
 from contextlib import contextmanager
 from logging.handlers import BufferingHandler
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from durable.every_engine import on_engines, on_every_engine
@@ -31,9 +30,6 @@ from effactor.programs import Again
 from effactor_interpreters.durable.machine import own_permits
 from effactor_interpreters.durable.machine.own_permits import HeldTickets
 from effactor_interpreters.durable.sql import children
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Generator
 
 DESK = Limit("desk", 1)
 PAIR = Limit("pair", 2)

@@ -1,7 +1,5 @@
 """The five rules for money, on each engine, and under `run_free` where they hold there."""
 
-from __future__ import annotations
-
 import asyncio
 import sys
 import threading

@@ -1,7 +1,5 @@
 """The progress log: each hard case. test_random_progress.py has the oracle."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from concurrent.futures import ThreadPoolExecutor

@@ -1,7 +1,5 @@
 """The nine promises of durable workflows, and their hard parts, in virtual time."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 import time

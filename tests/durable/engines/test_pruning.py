@@ -1,10 +1,8 @@
 """What `prune` keeps for unfinished runs, on each engine. test_pruning_oracle.py has more cases."""
 
-from __future__ import annotations
-
 import asyncio
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from durable.every_engine import on_engines, on_every_engine
@@ -41,15 +39,13 @@ from effactor import (
     virtual,
 )
 from effactor.coordination import Limit
+from effactor.durable import Durable
 from effactor.errors import RunStuck
 from effactor.programs import Again, step_attempt, step_key
 from effactor_interpreters.durable.machine.repeatable_steps import SINCE_START
 from effactor_interpreters.durable.sql import repeating_runs
 from effactor_interpreters.durable.temporal.workflow_state import WorkflowDecision
 from effactor_interpreters.storage.transactions import execute
-
-if TYPE_CHECKING:
-    from effactor.durable import Durable
 
 BOOK = virtual(Book, "book")
 ONE_AT_A_TIME = Limit("provider", 1)

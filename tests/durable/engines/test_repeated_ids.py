@@ -1,11 +1,10 @@
 """What a persistent actor does with an id that comes again, and which ids its own asks get."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from itertools import count
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from durable.every_engine import on_every_engine
@@ -33,9 +32,6 @@ from effactor.schedules import recurs
 from effactor_interpreters.runtime.persistence.stores import stores_of
 from effactor_interpreters.runtime.system.actor_system import system_of
 from effactor_interpreters.storage.transactions import execute
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
 
 USED_ID = "give each message its own id"
 CLOCK = count()

@@ -1,14 +1,14 @@
 """One service drives runs in memory and durable runs, and gets the same answers."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import AsyncGenerator
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from durable.every_engine import ENGINES, on_engines
+from lives import Engine
 from rides import (
     WORKFLOWS,
     NoDriver,
@@ -26,11 +26,6 @@ from waiting import until
 
 from effactor import ActorSystem, Do, Effect, Runs, handle, perform, program, pure
 from effactor.errors import RunCancelled
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator
-
-    from lives import Engine
 
 everywhere = on_engines("run_free", "simulated-run_free", *ENGINES)
 

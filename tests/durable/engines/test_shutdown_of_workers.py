@@ -1,11 +1,10 @@
 """Leaving `Durable`, and the shutdown of its system: steps in flight finish, and none starts."""
 
-from __future__ import annotations
-
 import asyncio
 import time
+from collections.abc import Awaitable, Callable
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from lives import DAY, Book, Note, as_main, events_of, life, process, simulated
@@ -24,9 +23,6 @@ from effactor import (
 )
 from effactor.durable import Durable
 from effactor.errors import RunStuck, RunSuspended
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
 
 
 class Steps:

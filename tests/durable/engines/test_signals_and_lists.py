@@ -1,7 +1,5 @@
 """Keys of signals, unread signals and lists of runs: one suite for all engines."""
 
-from __future__ import annotations
-
 import asyncio
 from datetime import timedelta
 from typing import Any

@@ -1,12 +1,11 @@
 """An exception that nothing catches stops a run where it is, and the four verbs; on each engine."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Callable, Coroutine
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import wraps
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 import pytest
 from durable.every_engine import on_every_engine
@@ -31,15 +30,10 @@ from effactor import (
     virtual,
 )
 from effactor.coordination import Limit
-from effactor.durable import Durable
+from effactor.durable import Durable, RunStatus
 from effactor.errors import HandlerFailed, RunCancelled, RunStuck
 from effactor.programs import checkpoint, step_attempt, step_key
 from effactor.streams import stream_of
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Coroutine
-
-    from effactor.durable import RunStatus
 
 DOOR: Final = Limit("door", 1)
 

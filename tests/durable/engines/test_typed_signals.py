@@ -1,7 +1,5 @@
 """A signal with a declared type means the same in every interpreter, and across deployments."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 from dataclasses import dataclass, field

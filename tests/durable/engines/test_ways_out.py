@@ -4,15 +4,15 @@ The expected cells are read from the table in the manual. On a real engine, all 
 side, in the same three processes.
 """
 
-from __future__ import annotations
-
 import asyncio
 import sys
+from collections.abc import AsyncGenerator, Awaitable, Callable
 from contextlib import asynccontextmanager, suppress
 from functools import partial
 from operator import attrgetter
+from pathlib import Path
 from types import ModuleType
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple
 from unittest.mock import AsyncMock, Mock
 
 import pytest
@@ -24,6 +24,8 @@ from durable.engines.stuck_orders import (
     Account,
     Depot,
     Dispatcher,
+    Place,
+    Release,
     Weigh,
     book,
     call_of,
@@ -40,6 +42,7 @@ from durable.engines.stuck_orders import (
 from durable.every_engine import on_every_engine
 from fragments import DOCS
 from lives import Engine, as_main, engine_of, let_fail, simulated, ticking
+from temporal_node import TemporalNode
 from waiting import until
 
 from effactor import (
@@ -52,6 +55,7 @@ from effactor import (
     program,
     pure,
 )
+from effactor.durable import Durable
 from effactor.errors import RunStuck, Unencodable
 from effactor.programs import Again
 from effactor_interpreters.durable.machine.held_exceptions import CodeMismatch
@@ -67,15 +71,6 @@ from effactor_interpreters.durable.sql.run_ownership import _with_mismatch
 from effactor_interpreters.fibers.outcomes import WorkflowRefused
 from effactor_interpreters.storage.transactions import execute
 from effactor_interpreters.storage.values import Values
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator, Awaitable, Callable
-    from pathlib import Path
-
-    from durable.engines.stuck_orders import Place, Release
-    from temporal_node import TemporalNode
-
-    from effactor.durable import Durable
 
 VERBS: Final = ("resume", "fail", "cancel")
 SHIPPED: Final = ["charge", "ship"]

@@ -4,12 +4,10 @@ Each order uses a random half of the features. So some orders are simple enough 
 others the features meet. Nothing is drawn that the reference names as a limit.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from itertools import count
 from random import Random
-from typing import Final, Literal, TypeVar, get_args
+from typing import Final, Literal, get_args
 
 from durable.generated.order_provider import DAY, Outage, Symptom
 from durable.generated.random_orders import (
@@ -35,8 +33,6 @@ from durable.generated.random_orders import (
     WaitKind,
     Wrapper,
 )
-
-T = TypeVar("T")
 
 # One feature for each of the five rules of cleanup, and a second one for the fifth.
 Feature = Literal["failing-refunds", "rejected-answers", "forks", "refusals", "jobs", "waiting"]
@@ -88,7 +84,7 @@ class _Draw:
     def _chance(self, probability: float) -> bool:
         return self._random.random() < probability
 
-    def _one_of(self, options: list[T]) -> T:
+    def _one_of[T](self, options: list[T]) -> T:
         return self._random.choice(options)
 
     def _charge(self) -> Charge:

@@ -8,8 +8,7 @@ counted apart, unless their provider voids. `order_shop` adds the rules for dura
 `order_simulation` those for `run_free`.
 """
 
-from __future__ import annotations
-
+from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
@@ -19,8 +18,6 @@ from sqlalchemy import text
 from effactor import virtual
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
-
     from durable.generated.random_orders import Order
 
     from effactor import ActorSystem

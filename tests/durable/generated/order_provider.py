@@ -4,8 +4,6 @@ An item is paid by card at the `Provider`, by a booking in a database, or from a
 Times are in ticks, which are seconds in the simulator.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections import Counter

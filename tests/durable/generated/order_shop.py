@@ -9,10 +9,9 @@ besides those of `order_ledger`:
 * `result` raises `RunStuck` exactly if the run is stuck, or waits for nothing but stuck runs.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
+from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import dataclass, field
 from random import Random
@@ -20,15 +19,11 @@ from typing import TYPE_CHECKING, Final, NamedTuple, Protocol
 
 from durable.generated.order_ledger import Record, check_ledger
 from durable.generated.order_provider import DAY, here, sleep
-from durable.generated.random_orders import BUG_IN_WORKFLOW, Around, Decline, fulfil
+from durable.generated.random_orders import BUG_IN_WORKFLOW, Around, Decline, Order, Verb, fulfil
 
 from effactor.errors import RunStuck
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from durable.generated.random_orders import Order, Verb
-
     from effactor import ActorSystem
     from effactor.durable import Durable, RunStatus
 

@@ -7,39 +7,31 @@
 Each seed is a shop of ten orders, and an order is named after its seed and its number.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import logging
 import sys
 import time
 from collections import Counter
+from collections.abc import Generator
 from contextlib import contextmanager
 from functools import partial
 from itertools import count
 from logging.handlers import BufferingHandler
 from tempfile import TemporaryDirectory
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
-from durable.generated.order_drawing import FEATURES, Setting, draw_orders
+from durable.generated.order_drawing import FEATURES, Feature, Setting, draw_orders
 from durable.generated.order_ledger import Record, check_ledger, report_wrong_orders
 from durable.generated.order_provider import DAY, SESSIONS, WORKER, Provider, Wallet, here, sleep
 from durable.generated.order_shop import Shop
-from durable.generated.random_orders import PROGRAMS, fulfil
-from sqlalchemy import NullPool, create_engine, text
+from durable.generated.random_orders import PROGRAMS, Order, fulfil
+from sqlalchemy import Engine, NullPool, create_engine, text
 
 from effactor import ActorSystem
 from effactor.durable import Durable
 from effactor.interpreters import Simulation, simulate
 from effactor.programs import Again
-
-if TYPE_CHECKING:
-    from collections.abc import Generator
-
-    from durable.generated.order_drawing import Feature
-    from durable.generated.random_orders import Order
-    from sqlalchemy import Engine
 
 ORDERS_IN_A_SHOP: Final = 10
 _MOST_STEPS: Final = 2_000_000

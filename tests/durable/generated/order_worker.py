@@ -3,8 +3,6 @@
 It prints a line when it performs runs, and leaves when its input is closed.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import sys

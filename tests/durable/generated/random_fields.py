@@ -1,16 +1,12 @@
 """Random edits of the fields of a class, `depot.Parcel`, with their entries for `renames=`."""
 
-from __future__ import annotations
-
+from contextlib import AbstractContextManager
 from dataclasses import dataclass, replace
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 from class_versions import MODULE, deployed, deployed_module
 from hypothesis import strategies as st
-
-if TYPE_CHECKING:
-    from contextlib import AbstractContextManager
 
 
 @dataclass(frozen=True)

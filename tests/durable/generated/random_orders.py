@@ -10,13 +10,12 @@ fixed code follows the advice of the refusal.
 oracle.
 """
 
-from __future__ import annotations
-
+from collections.abc import Iterable, Iterator
 from contextlib import ExitStack
 from dataclasses import dataclass, fields
 from functools import partial
 from itertools import chain
-from typing import TYPE_CHECKING, Any, Final, Literal, TypeAlias, override
+from typing import Any, Final, Literal, TypeAlias, override
 
 from durable.generated.order_provider import (
     GATEWAY_TIMEOUT,
@@ -67,15 +66,12 @@ from effactor.coordination import Limit
 from effactor.errors import AskFailed
 from effactor.programs import Again, Succeeded, acquire_release, bracket, free_cron, scoped
 
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator
-
 BUG_IN_WORKFLOW: Final = "a bug in workflow code"
 _TRY_AGAIN: Final = (ConnectionError, Timeout, AskFailed, BusyError)
 
 # The errors of a program are not typed, because they depend on what was drawn.
-Untyped: TypeAlias = Program[Any, Any]
-Buying: TypeAlias = Program[list[int], Any]
+Untyped: TypeAlias = Program[Any, Any]  # noqa: UP040
+type Buying = Program[list[int], Any]
 
 Via = Literal["async", "thread", "transaction", "ask"]
 Wrapper = Literal["permit", "timeout"]

@@ -1,14 +1,13 @@
 """Random workflows as data, the programs that they stand for, and random edits of them."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections import Counter
+from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from itertools import count
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from durable.generated import random_fields
 from hypothesis import strategies as st
@@ -26,13 +25,8 @@ from effactor import (
     pure,
     race,
 )
-from effactor.programs import step_attempt, step_key
+from effactor.programs import Exit, step_attempt, step_key
 from effactor.schedules import recurs, spaced
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from effactor.programs import Exit
 
 NEVER = 1e7  # seconds that no workflow takes
 SIGNAL = "go"

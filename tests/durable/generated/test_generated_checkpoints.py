@@ -8,15 +8,14 @@ The same steps become wrong if some of their calls get other arguments in each a
 is never made under a second key, until an operator resumes the run.
 """
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Awaitable, Callable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
 from itertools import count
 from random import Random
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 import pytest
 from durable.every_engine import on_engines
@@ -24,7 +23,7 @@ from effort import SEED, sample, scaled
 from lives import DAY, BusyError, Engine, as_main
 from waiting import until
 
-from effactor import Actor, free_ask, free_call, gather
+from effactor import Actor, Program, free_ask, free_call, gather
 from effactor.agents import AgentActor, Task
 from effactor.errors import RunStuck
 from effactor.interpreters import Simulation, simulate
@@ -33,12 +32,7 @@ from effactor.testing import crash_sweep
 from effactor_interpreters.runtime.system.current_system import current_system
 from effactor_interpreters.runtime.system.run_free import run_free as run_in_system
 
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Iterator, Sequence
-
-    from effactor import Program
-
-    RunFree = Callable[[Program[Any, Any]], Awaitable[object]]
+type RunFree = Callable[[Program[Any, Any]], Awaitable[object]]
 
 CALLS = ("call", "call", "call", "equal call", "caught error", "error", "late call")
 GROUPS = ("sequence", "nested", "task", "gather", "background", "any order", "thread", "fibers")

@@ -1,11 +1,11 @@
 """Without a crash, a program does under `Durable` what it does under `run_free`; or it is stuck."""
 
-from __future__ import annotations
-
 import asyncio
 import time
+from collections.abc import Callable, Iterator
 from itertools import count
-from typing import TYPE_CHECKING, Any
+from pathlib import Path
+from typing import Any
 
 import pytest
 from durable.generated.random_workflows import Node, Outside, racing_workflows
@@ -32,10 +32,6 @@ from effactor import (
 )
 from effactor.errors import RunStuck
 from effactor.interpreters import simulate
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-    from pathlib import Path
 
 BOOK = virtual(Book, "b")
 

@@ -5,16 +5,16 @@ journal. After each `prune`, exactly the replies that the model expects must be 
 each account must have been charged once.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections import Counter
+from collections.abc import Callable
 from contextlib import AsyncExitStack
 from dataclasses import dataclass, field
+from datetime import datetime
 from functools import partial
 from random import Random
-from typing import TYPE_CHECKING, Any, Final, override
+from typing import Any, Final, override
 
 import pytest
 from effort import SEED
@@ -38,14 +38,9 @@ from effactor import (
     virtual,
 )
 from effactor.coordination import Limit
+from effactor.durable import Durable
 from effactor.programs import Again, step_key
 from effactor_interpreters.storage.transactions import execute
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from datetime import datetime
-
-    from effactor.durable import Durable
 
 # The programs wait for whole periods. The operator acts a little later in each period, and spreads
 # its actions over some seconds. So no two times that the oracle compares are nearly equal.

@@ -1,14 +1,12 @@
 """Random programs, edited at random times: no run is silently wrong, and tunings continue."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections import Counter
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 import pytest
 from durable.generated.random_fields import (
@@ -35,13 +33,10 @@ from hypothesis import event, given, settings
 from hypothesis import strategies as st
 from lives import as_main, events_of, outsider, process
 
-from effactor import Actor, ActorSystem, actormethod, virtual
+from effactor import Actor, ActorSystem, Do, actormethod, virtual
 from effactor.durable import CheckedRuns, Durable
 from effactor.errors import RunStuck, Undecodable
 from effactor.interpreters import simulate
-
-if TYPE_CHECKING:
-    from effactor import Do
 
 pytestmark = pytest.mark.search
 

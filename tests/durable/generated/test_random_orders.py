@@ -1,14 +1,13 @@
 """No order keeps the customer's money. `order_ledger` and `order_shop` have the oracle."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import multiprocessing
 from asyncio.subprocess import PIPE, Process
+from collections.abc import AsyncGenerator
 from contextlib import asynccontextmanager
 from itertools import count
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 from uuid import uuid4
 
 import pytest
@@ -25,9 +24,6 @@ from effort import SEED, scaled, seeds
 from run_module import command_for
 
 from effactor import ActorSystem
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator
 
 
 def assert_none_is_wrong(records: list[Record]) -> None:

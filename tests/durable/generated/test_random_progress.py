@@ -1,10 +1,8 @@
 """The oracle in `progress_writers`, while workers are killed, paused and deployed."""
 
-from __future__ import annotations
-
 import asyncio
+from pathlib import Path
 from random import Random
-from typing import TYPE_CHECKING
 
 import pytest
 from durable.generated.unreliable_workers import (
@@ -13,17 +11,13 @@ from durable.generated.unreliable_workers import (
     with_simulated_workers,
 )
 from effort import SEED, seeds
+from postgres_node import PostgresNode
 from progress_writers import Scribe, write_and_check, write_stages
 from real_replicas import new_cluster, new_launcher
 
 from effactor import ActorSystem
 from effactor.durable import Durable
 from effactor.interpreters import Simulation, simulate
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from postgres_node import PostgresNode
 
 
 def run_trial(seed: int) -> None:

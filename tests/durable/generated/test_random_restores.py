@@ -1,13 +1,12 @@
 """The oracle in `restored_shop`, on SQLite in the simulator, and on a real Postgres."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import subprocess
+from collections.abc import AsyncGenerator
 from contextlib import asynccontextmanager
+from pathlib import Path
 from random import Random
-from typing import TYPE_CHECKING
 from uuid import uuid4
 
 import pytest
@@ -15,16 +14,10 @@ from durable.restored_shop import Shop, SimulatedBackups
 from effort import SEED, seeds
 from fragments import blocks
 from overlaps import asyncpg
+from postgres_node import PostgresNode
 
+from effactor import ActorSystem
 from effactor.interpreters import simulate
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator
-    from pathlib import Path
-
-    from postgres_node import PostgresNode
-
-    from effactor import ActorSystem
 
 
 def run_trial(seed: int) -> None:

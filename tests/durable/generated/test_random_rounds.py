@@ -1,11 +1,10 @@
 """The oracle in `tenant_jobs`, while workers of one kind or of two are killed and deployed."""
 
-from __future__ import annotations
-
 import asyncio
 from functools import partial
+from pathlib import Path
 from random import Random
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 import replica_programs
@@ -15,17 +14,13 @@ from durable.generated.unreliable_workers import (
     with_simulated_workers,
 )
 from effort import SEED, seeds
+from postgres_node import PostgresNode
 from real_replicas import new_cluster, new_launcher
 from tenant_jobs import JOBS, KINDS_OF_WORKERS, RoundNote, Tenant, jobs_named
 
 from effactor import ActorSystem
 from effactor.durable import Durable
 from effactor.interpreters import Simulation, simulate
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from postgres_node import PostgresNode
 
 POSTGRES = "postgresql://db/shop"
 

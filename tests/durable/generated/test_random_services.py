@@ -4,11 +4,9 @@ After each call, the runs get the time to react. Without that, a signal could ar
 the end of its run in one interpreter, and just after it in the other.
 """
 
-from __future__ import annotations
-
 import asyncio
 from random import Random
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 import pytest
 from effort import seeds
@@ -24,11 +22,8 @@ from rides import (
     tour,
 )
 
-from effactor import ActorSystem
+from effactor import ActorSystem, Runs
 from effactor.interpreters import simulate
-
-if TYPE_CHECKING:
-    from effactor import Runs
 
 pytestmark = pytest.mark.search
 

@@ -1,8 +1,6 @@
 """Random races of signals, in a loop: each reads the oldest signal for which a branch waits."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 import pytest
 from effort import scaled
@@ -10,13 +8,20 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from lives import as_main, process
 
-from effactor import ActorSystem, free_call, free_sleep, free_wait_for_signal, gather, program, race
+from effactor import (
+    ActorSystem,
+    Do,
+    Program,
+    free_call,
+    free_sleep,
+    free_wait_for_signal,
+    gather,
+    program,
+    race,
+)
 from effactor.interpreters import simulate
 from effactor.programs import first_success
 from effactor_interpreters.durable.sql.inbox import SIGNALS_PER_READ, UNREAD_LIMIT
-
-if TYPE_CHECKING:
-    from effactor import Do, Program
 
 pytestmark = pytest.mark.search
 

@@ -1,24 +1,19 @@
 """Workers that are killed, paused and deployed at random while a test runs: simulated, or real."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Awaitable, Callable, Sequence
+from random import Random
 from signal import SIGCONT, SIGKILL, SIGSTOP
 from typing import TYPE_CHECKING, Final
 
 from lives import engine_of
-from real_replicas import SHORT_LEASE
+from real_replicas import SHORT_LEASE, Cluster, RealReplica
 from waiting import until
 
 from effactor.durable import Durable
 from effactor.interpreters import ActorSystem
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Sequence
-    from random import Random
-
-    from real_replicas import Cluster, RealReplica
-
     from effactor.interpreters import Simulation
 
 SIMULATED_LEASE: Final = 3

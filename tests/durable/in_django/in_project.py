@@ -1,16 +1,15 @@
 """The tests that run inside of the project, with pytest-django. test_project.py starts them."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import threading
 import time
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import nullcontext, suppress
 from dataclasses import dataclass, field, make_dataclass
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from asgiref.sync import sync_to_async
@@ -23,6 +22,7 @@ from shop.workflows import DAY, echo, fulfil, of_test, pay, top_up
 
 from effactor import (
     ActorSystem,
+    Program,
     Succeeded,
     free_call,
     free_thread,
@@ -39,11 +39,6 @@ from effactor.testing import crash_sweep
 from effactor.topics import topic
 from effactor_interpreters.durable.performing.performer import Performer
 from shop import workflows
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor import Program
 
 commits = pytest.mark.django_db(transaction=True, databases=["default", "other"])
 never_commits = pytest.mark.django_db

@@ -8,13 +8,12 @@ be at rest, too: all its runs have ended, are stuck, or wait for the application
 test_project.py starts these tests, and passes the seeds in TWIN_SEEDS.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re
 import unittest
 from collections import defaultdict
+from collections.abc import Callable
 from contextlib import ExitStack, closing, suppress
 from dataclasses import asdict, dataclass
 from difflib import unified_diff
@@ -47,8 +46,6 @@ from effactor.django._project import address_of_runs
 from effactor.durable import DurableClient
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
     from effactor.durable import RunStatus
 
 SEEDS: Final[list[int]] = json.loads(os.environ["TWIN_SEEDS"])

@@ -1,7 +1,5 @@
 """`effactor.django` in real processes: pytest-django, `manage.py` and gunicorn."""
 
-from __future__ import annotations
-
 import json
 import os
 import re
@@ -9,10 +7,11 @@ import signal
 import socket
 import subprocess
 import sys
+from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 from urllib.parse import urlsplit
 
 import httpx
@@ -20,6 +19,7 @@ import pytest
 from durable.marked_secrets import MARK, excerpt_with_mark
 from effort import SEED, scaled
 from fragments import file_of
+from postgres_node import PostgresNode
 from race_sessions import kinds_in, table_in
 from sessions import ENVIRONMENT, WARM_PYTEST, plugin_options
 from waiting import TIMEOUT, block_until
@@ -27,11 +27,6 @@ from warm_python import WarmPython
 
 from effactor_interpreters.storage.django_databases import url_of
 from effactor_interpreters.storage.postgres.url import PostgresUrl
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from postgres_node import PostgresNode
 
 FOLDER: Final = Path(__file__).parent
 EAGER_TESTS: Final = str(FOLDER / "with_eager_worker.py")

@@ -1,7 +1,5 @@
 """Steps close Django's connections, also in a project that never imports `effactor.django`."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Apply the verbs of an operator inside of the project. test_project.py calls this in a shell."""
 
-from __future__ import annotations
-
 import asyncio
 import io
 from contextlib import redirect_stderr, redirect_stdout

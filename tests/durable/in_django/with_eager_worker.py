@@ -1,15 +1,14 @@
 """The tests of `worker(eager=True)`. test_project.py runs them in the project, in one session."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 import time
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, suppress
 from datetime import timedelta
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 from unittest import mock
 
 import pytest
@@ -26,6 +25,7 @@ from shop.workflows import DAY, count_orders, echo, fulfil, of_test, pay, top_up
 
 from effactor import (
     Actor,
+    Program,
     free_call,
     free_sleep,
     free_thread,
@@ -49,11 +49,6 @@ from effactor_interpreters.durable.transactions import records
 from effactor_interpreters.live.virtual_loop import VirtualLoop
 from effactor_interpreters.storage.values import Values
 from shop import workflows
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-
-    from effactor import Program
 
 pytestmark = pytest.mark.django_db(databases=["default", "other"])
 commits = pytest.mark.django_db(transaction=True, databases=["default", "other"])

@@ -1,7 +1,5 @@
 """The cases of device_pool/test_every_interpreter.py in the project. test_project.py runs them."""
 
-from __future__ import annotations
-
 import pytest
 from durable.device_pool.cases import CASES, Case
 

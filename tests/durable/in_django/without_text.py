@@ -1,12 +1,11 @@
 """No output of Django's client or workers shows text from an argument, a result or a signal."""
 
-from __future__ import annotations
-
 import threading
 import traceback
+from collections.abc import Callable, Generator
 from contextlib import contextmanager, nullcontext, suppress
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from django.db import transaction
@@ -14,13 +13,8 @@ from durable.marked_secrets import MARK, Shown, watching
 from shop.models import Entry
 from shop.workflows import STEPS, echo, of_test, top_up
 
-from effactor import fail, free_call, free_thread, free_wait_for_signal, pure
+from effactor import Program, fail, free_call, free_thread, free_wait_for_signal, pure
 from effactor.django import atomic, durable, worker
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Generator
-
-    from effactor import Program
 
 pytestmark = pytest.mark.django_db(transaction=True, databases=["default", "other"])
 SECRET: Any = MARK

@@ -1,14 +1,12 @@
 """`is_caught` on stacks of frames. `test_stuck_edge_cases` compares whole runs with `run_free`."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 from unittest.mock import Mock
 
 import pytest
 
-from effactor import free_call, pure
+from effactor import Do, free_call, pure
 from effactor.actors._undeclared import unwrapped
 from effactor.errors import HandlerFailed
 from effactor.programs._program import FailWith
@@ -19,9 +17,6 @@ from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.fibers.outcomes import DEFECT, FAILURE, INTERRUPT, SUCCESS, SUSPENDED
 from effactor_interpreters.fibers.parallel import AllExits, AllResults, EnoughSuccesses
 from effactor_interpreters.fibers.synchronous import VirtualOwner
-
-if TYPE_CHECKING:
-    from effactor import Do
 
 Frame = tuple[int, Any]
 

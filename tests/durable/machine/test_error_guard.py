@@ -1,8 +1,6 @@
 """`RunErrorGuard` on bare fibers. The scenarios are in `test_payment_rules` and `test_stuck*`."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Any
+from typing import Any
 from unittest.mock import Mock
 
 import pytest
@@ -14,13 +12,10 @@ from effactor_interpreters.durable.machine.journal_comparison import ReactionRec
 from effactor_interpreters.durable.machine.positions import NumberedBranch
 from effactor_interpreters.durable.machine.uncaught import CatchQuestion, RunErrorGuard, Uncaught
 from effactor_interpreters.durable.records.events import JournalEvent, Reaction, Unwinding
+from effactor_interpreters.fibers.durable_branches import ErrorAction
 from effactor_interpreters.fibers.fiber import Fiber
-from effactor_interpreters.fibers.outcomes import DEFECT, FAILURE, StoredError
+from effactor_interpreters.fibers.outcomes import DEFECT, FAILURE, StoredError, WorkflowRefused
 from effactor_interpreters.fibers.synchronous import VirtualOwner, error_of
-
-if TYPE_CHECKING:
-    from effactor_interpreters.fibers.durable_branches import ErrorAction
-    from effactor_interpreters.fibers.outcomes import WorkflowRefused
 
 
 def bare_fiber(parent: Fiber | None = None, path: str = "") -> Fiber:

@@ -1,20 +1,19 @@
 """The clock and random values in the body of a durable workflow fail each simulation."""
 
-from __future__ import annotations
-
 import logging
 import os
 import random
 import secrets
 import time
 import uuid
+from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import UTC, date, datetime
 from random import choice
 from random import random as imported_random
 from time import time as imported_time
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from pydantic import BaseModel, Field
@@ -24,9 +23,6 @@ from effactor.durable import Durable
 from effactor.errors import EscapedEffect
 from effactor.interpreters import Simulation, simulate
 from effactor.testing import crash_sweep
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 
 @dataclass

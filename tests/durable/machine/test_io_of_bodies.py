@@ -1,7 +1,5 @@
 """I/O in the body of a program: a simulation fails, and production replaces no function."""
 
-from __future__ import annotations
-
 import importlib
 import logging
 import logging.handlers
@@ -12,9 +10,10 @@ import sqlite3
 import subprocess
 import sys
 import tempfile
+from collections.abc import Callable, Iterator
 from contextlib import closing, suppress
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 from zoneinfo import ZoneInfo
 
 import pytest
@@ -26,9 +25,6 @@ from effactor.errors import EscapedEffect
 from effactor.interpreters import Simulation, simulate
 from effactor.streams import stream_of
 from effactor.testing import crash_sweep
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
 
 CLOSED_PORT: Final = 1
 

@@ -1,7 +1,5 @@
 """A step's key and a run's draws depend on what the program has asked for, and not on luck."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import nullcontext, suppress
 from random import Random

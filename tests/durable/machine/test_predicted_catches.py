@@ -1,9 +1,8 @@
 """The copy of a run that asks an `except` block gets the answers of the run itself."""
 
-from __future__ import annotations
-
+from collections.abc import Callable
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 import pytest
 from lives import life, simulated
@@ -31,9 +30,6 @@ from effactor.programs import Now, free_patched, free_progress
 from effactor.streams import _sources as sources
 from effactor_interpreters.durable.machine.python_cleanup import _NO_STEPS
 from effactor_interpreters.durable.machine.requests import Requests
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 BUILDERS: Final[dict[Callable[..., Any], tuple[object, ...]]] = {
     free_patched: ("new",),

@@ -1,19 +1,19 @@
 """Which do-blocks clean up in Python's own way. `test_cleanup` has what a run then does."""
 
-from __future__ import annotations
-
 import importlib.util
 import linecache
 import sys
+from collections.abc import Callable
 from contextlib import ExitStack
 from itertools import count
+from pathlib import Path
 from textwrap import indent
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 import pytest
 from durable.every_engine import on_every_engine
 from format_6 import starting_in_format_6
-from lives import process
+from lives import Engine, process
 
 from effactor import ActorSystem, Do, free_wait_for_signal, program
 from effactor.durable import Durable
@@ -26,13 +26,7 @@ from effactor_interpreters.durable.machine.python_cleanup import (
     cleanup_steps_from,
 )
 
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from pathlib import Path
-
-    from lives import Engine
-
-    Load = Callable[[str], Any]
+type Load = Callable[[str], Any]
 
 _HEAD: Final = """\
 import builtins, contextlib, functools, effactor

@@ -1,9 +1,9 @@
 """A run whose caught errors cause many replays warns once, and the cures that it names work."""
 
-from __future__ import annotations
-
 import asyncio
-from typing import TYPE_CHECKING, Any, Final
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any, Final
 
 import pytest
 from lives import Engine, process, simulated
@@ -15,12 +15,7 @@ from effactor.errors import HandlerFailed
 from effactor.programs import Again
 from effactor_interpreters.durable.machine import uncaught
 from effactor_interpreters.durable.machine.state_machine import Machine
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from pathlib import Path
-
-    from effactor_interpreters.durable.machine.uncaught import CatchQuestion
+from effactor_interpreters.durable.machine.uncaught import CatchQuestion
 
 LIMIT: Final = Limit("texts", 2)
 

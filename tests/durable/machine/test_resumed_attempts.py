@@ -1,7 +1,5 @@
 """`resume` grants a used-up `retry` a whole attempt, which asks for its own permit."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import defaultdict
 from itertools import pairwise

@@ -1,7 +1,5 @@
 """`RunTimers` on plain values."""
 
-from __future__ import annotations
-
 import pytest
 
 from effactor_interpreters.durable.machine.timers import RunTimer, RunTimers

@@ -1,9 +1,8 @@
 """What a `Machine` promises to its engine, checked on single events."""
 
-from __future__ import annotations
-
+from collections.abc import AsyncGenerator
 from contextlib import asynccontextmanager, closing
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from lives import as_main, outsider, simulated
@@ -31,9 +30,6 @@ from effactor_interpreters.durable.records.events import (
     Reaction,
 )
 from effactor_interpreters.fibers.synchronous import error_of
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator
 
 NOW = 1e9
 

@@ -1,14 +1,13 @@
 """What needs no second engine: corners of the rule, the key under `retry`, and the log."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 import traceback
+from collections.abc import Callable
 from contextlib import suppress
 from datetime import UTC, datetime
 from functools import partial
-from typing import TYPE_CHECKING, Any, ClassVar, override
+from typing import Any, ClassVar, override
 
 import pytest
 from durable.generated.random_workflows import Node, Outside, raising_workflows
@@ -56,9 +55,6 @@ from effactor.programs import Again, step_attempt, step_key
 from effactor_interpreters.durable.machine.state_machine import Machine
 from effactor_interpreters.durable.sql import journal, run_ownership
 from effactor_interpreters.storage.transactions import execute
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 
 class Provider:

@@ -1,7 +1,5 @@
 """Which errors belong to a step, and when a verb can act. `test_cleanup` has the scenarios."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 from unittest.mock import Mock
 

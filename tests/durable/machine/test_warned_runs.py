@@ -1,7 +1,5 @@
 """A process remembers only the latest runs that it has warned of."""
 
-from __future__ import annotations
-
 from effactor_interpreters.durable.records.warned_runs import WarnedRuns
 
 

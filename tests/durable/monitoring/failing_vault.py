@@ -1,7 +1,5 @@
 """An actor that fails in several ways. Its module is small, because hosts import it."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

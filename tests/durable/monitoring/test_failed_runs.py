@@ -1,26 +1,29 @@
 """What the log and the status tell about a run that has failed, and about one that has not."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
+from collections.abc import Generator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from logging.handlers import BufferingHandler
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from durable.every_engine import on_engines, on_every_engine
 from lives import Engine, as_main, let_fail, process, simulated, waits
 
-from effactor import Do, fail, free_call, free_run_child, free_sleep, free_wait_for_signal, program
+from effactor import (
+    Do,
+    Program,
+    fail,
+    free_call,
+    free_run_child,
+    free_sleep,
+    free_wait_for_signal,
+    program,
+)
 from effactor.errors import Failed
 from effactor.programs import Again, acquire_release, bracket, first_success, free_log, scoped
-
-if TYPE_CHECKING:
-    from collections.abc import Generator
-
-    from effactor import Program
 
 FRAME = "in look_up"
 

@@ -1,11 +1,9 @@
 """A signal in plain JSON never shows the fields that the type of its wait hides."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from enum import Enum
 from ipaddress import IPv4Address
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pydantic
 import pytest
@@ -14,11 +12,9 @@ from lives import Engine, as_main, engine_of, events_of
 
 from effactor import free_wait_for_signal
 from effactor.cli._journal_view import line_of_inbox_item, lines_of_events
+from effactor.durable import Durable
 from effactor.programs import Signal
 from effactor_interpreters.fibers.signal_types import convert_signal_value
-
-if TYPE_CHECKING:
-    from effactor.durable import Durable
 
 HIDDEN = "correct-horse"
 

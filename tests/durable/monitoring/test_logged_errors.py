@@ -1,7 +1,5 @@
 """The traceback that a stuck run keeps."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from traceback import extract_tb
 from typing import override

@@ -1,7 +1,5 @@
 """No log, status, page, report, span or command shows a secret, however a workflow fails."""
 
-from __future__ import annotations
-
 import asyncio
 import html
 import json
@@ -9,10 +7,12 @@ import random
 import re
 import sqlite3
 import traceback
+from collections.abc import AsyncGenerator, Awaitable, Callable
 from contextlib import asynccontextmanager, closing, suppress
 from dataclasses import dataclass, field, is_dataclass
 from functools import partial
-from typing import TYPE_CHECKING, Any, cast, override
+from pathlib import Path
+from typing import Any, cast, override
 
 import aiohttp
 import httpx
@@ -61,6 +61,7 @@ from effactor import (
     Actor,
     ActorSystem,
     Do,
+    Program,
     VirtualActorRegistry,
     free_ask,
     free_call,
@@ -81,15 +82,9 @@ from effactor.moa import moa_layer, moa_tree
 from effactor.redis import RedisMailbox, RedisRegistryStore
 from effactor.testing import crash_sweep
 from effactor.topics import Codec, topic
+from effactor.traces import Trace
 from effactor_interpreters.redis.encoding import write_error
 from effactor_interpreters.storage.values import Values
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator, Awaitable, Callable
-    from pathlib import Path
-
-    from effactor import Program
-    from effactor.traces import Trace
 
 pytestmark = pytest.mark.process  # it needs the group `libraries`
 

@@ -1,16 +1,15 @@
 """The metrics of durable runs on each engine, and the alerts of the page."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 import threading
+from collections.abc import AsyncGenerator
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass
 from datetime import timedelta
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from durable.every_engine import on_engines
@@ -48,9 +47,6 @@ from effactor_interpreters.durable.temporal import step_activity, workflow
 from effactor_interpreters.durable.temporal.decider import Decider
 from effactor_interpreters.runtime.system import metrics
 from effactor_interpreters.storage.transactions import execute
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator
 
 GUIDE = Path(__file__).parents[3] / "docs" / "live" / "metrics.md"
 on_real_engines = on_engines("sqlite", "postgres", "temporal")

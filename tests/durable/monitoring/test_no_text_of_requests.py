@@ -5,8 +5,6 @@ a function there. Unlike in `test_marked_secrets.py`, nothing declares the value
 workers have their tests of this rule in `cli/test_worker.py` and `in_django/without_text.py`.
 """
 
-from __future__ import annotations
-
 import asyncio
 import enum
 import threading
@@ -18,7 +16,7 @@ from datetime import date
 from decimal import Decimal
 from functools import partial
 from pathlib import Path
-from typing import Any, Literal, TypeAlias, cast, override
+from typing import Any, Literal, cast, override
 
 import pydantic
 import pydantic_ai
@@ -166,8 +164,8 @@ def yields_no_program(value: Any) -> Do[None]:
     yield value
 
 
-Raised: TypeAlias = Callable[[], Any]
-Failure: TypeAlias = Callable[[ActorSystem, Any, Raised], Awaitable[None]]
+type Raised = Callable[[], Any]
+type Failure = Callable[[ActorSystem, Any, Raised], Awaitable[None]]
 FAILURES: list[Failure] = []
 
 PROGRAMS: dict[str, Callable[[Any], Program[Any, Any, Any]]] = {

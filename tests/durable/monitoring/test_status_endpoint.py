@@ -1,7 +1,5 @@
 """`RunStatus` is a response model of FastAPI, whatever the progress of its run is."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass, field
 from datetime import UTC, date, datetime

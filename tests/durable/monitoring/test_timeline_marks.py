@@ -1,13 +1,12 @@
 """Takeovers, retries and repeated steps are logged, and marked in the timeline of their run."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
+from collections.abc import Callable, Generator
 from contextlib import contextmanager, suppress
 from functools import partial
 from logging.handlers import BufferingHandler
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from durable.every_engine import on_engines, on_every_engine
@@ -17,9 +16,6 @@ from waiting import until
 from effactor import Do, free_call, free_wait_for_signal, program
 from effactor.programs import Again, step_key
 from effactor_interpreters.storage.transactions import execute
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Generator
 
 KEYS: list[str] = []
 on_sql = on_engines("simulated", "sqlite", "postgres")

@@ -1,10 +1,9 @@
 """Links from steps to signals, from children to parents, and from a log line to its trace."""
 
-from __future__ import annotations
-
 import logging
+from collections.abc import AsyncGenerator
 from contextlib import asynccontextmanager, suppress
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from durable.every_engine import on_engines, on_every_engine
@@ -32,9 +31,6 @@ from effactor.programs import Again, free_run_child
 from effactor_interpreters.durable.performing.performer import LOG
 from effactor_interpreters.durable.records.events import comes_before
 from effactor_interpreters.storage.transactions import execute
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator
 
 
 @asynccontextmanager

@@ -5,8 +5,6 @@
 It prints its port. Each connection to that port is one request: see `user_transactions`.
 """
 
-from __future__ import annotations
-
 import json
 import sys
 from socketserver import StreamRequestHandler, ThreadingTCPServer

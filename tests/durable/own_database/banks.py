@@ -1,10 +1,9 @@
 """`Bank`: a user's database with one account, behind any driver of SQLAlchemy."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import threading
+from collections.abc import AsyncGenerator, Callable
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
 from functools import wraps
@@ -14,19 +13,21 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from sqlalchemy import Engine, create_engine, event, make_url, text
 from sqlalchemy.ext.asyncio import async_sessionmaker, create_async_engine
-from sqlalchemy.orm import DeclarativeBase, Mapped, MappedAsDataclass, mapped_column, sessionmaker
+from sqlalchemy.orm import (
+    DeclarativeBase,
+    Mapped,
+    MappedAsDataclass,
+    Session,
+    mapped_column,
+    sessionmaker,
+)
 from sqlalchemy.util import await_only
 from waiting import until
 
-from effactor import ActorSystem
+from effactor import ActorSystem, Program
 from effactor.sqlalchemy import prune_transactions, transaction
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator, Callable
-
-    from sqlalchemy.orm import Session
-
-    from effactor import Program
     from effactor.durable import Durable
 
 POSTGRES = [

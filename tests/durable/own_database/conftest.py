@@ -1,15 +1,10 @@
 """The user's database, with each driver."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from collections.abc import AsyncIterator
+from pathlib import Path
 
 import pytest
 from durable.own_database.banks import POSTGRES, SQLITE, Bank, opened
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator
-    from pathlib import Path
 
 
 @pytest.fixture(params=[*POSTGRES, *SQLITE])

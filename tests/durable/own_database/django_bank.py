@@ -4,11 +4,10 @@ A process can configure Django only once, and steps then have fewer threads. So 
 BANK_LIBRARY=django imports this: see test_with_django.py.
 """
 
-from __future__ import annotations
-
 import asyncio
 import inspect
 import re
+from collections.abc import Callable, Mapping
 from functools import wraps
 from typing import TYPE_CHECKING, Any, override
 
@@ -18,14 +17,12 @@ from django.db import connection, connections
 from durable.own_database.banks import Bank
 from sqlalchemy import make_url
 
+from effactor import Program
 from effactor.django import atomic
 from effactor.django._atomic import commit_records
 from effactor_interpreters.durable.transactions.pruning import prune_records
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
-
-    from effactor import Program
     from effactor.durable import Durable
 
 _LEVELS = {"REPEATABLE READ": 3, "SERIALIZABLE": 4}  # as psycopg numbers them

@@ -3,21 +3,15 @@
 Times are those of a logical clock. A call without `connection=` is a transaction of its own.
 """
 
-from __future__ import annotations
-
 import math
 from collections import Counter
+from collections.abc import Iterator
 from dataclasses import dataclass, field
 from itertools import combinations
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
-from durable.own_database.user_transactions import NOT_SERIALIZABLE, OK
+from durable.own_database.user_transactions import NOT_SERIALIZABLE, OK, Command, Isolation
 from office_programs import CLOSE
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from durable.own_database.user_transactions import Command, Isolation
 
 
 @dataclass(eq=False)

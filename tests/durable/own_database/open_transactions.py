@@ -10,17 +10,16 @@ transaction that holds up a worker makes the trial time out, however slow or qui
 not how the processes interleave.
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
 from collections import Counter
-from contextlib import asynccontextmanager, suppress
+from collections.abc import AsyncGenerator
+from contextlib import AbstractAsyncContextManager, asynccontextmanager, suppress
 from importlib import import_module
 from itertools import count
 from random import Random
 from signal import SIGKILL
-from typing import TYPE_CHECKING, Any, Final, get_args
+from typing import Any, Final, get_args
 
 from durable.own_database.office_ledger import Call, Effects, Ledger, Period, UserTransaction
 from durable.own_database.user_transactions import (
@@ -28,21 +27,15 @@ from durable.own_database.user_transactions import (
     OK,
     Command,
     Isolation,
+    Session,
     answer_of,
     django_service,
     in_django_view,
     on_asyncpg,
 )
 from office_programs import CLOSE, NAMES
-from real_replicas import SHORT_LEASE, TIMEOUT
+from real_replicas import SHORT_LEASE, TIMEOUT, Cluster, RealReplica
 from waiting import until
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator
-    from contextlib import AbstractAsyncContextManager
-
-    from durable.own_database.user_transactions import Session
-    from real_replicas import Cluster, RealReplica
 
 _DESKS: Final = ("desk-ada", "desk-bob", "desk-eve")
 _ISOLATIONS: Final[tuple[Isolation, ...]] = get_args(Isolation)

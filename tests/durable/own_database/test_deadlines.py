@@ -1,30 +1,23 @@
 """The page's deadline with a refund: the row decides between the webhook and the timeout."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Iterator
 from functools import partial
-from typing import TYPE_CHECKING
 
 import pytest
 from durable.own_database.banks import POSTGRES, Bank, add, reset
 from lives import process
 from sqlalchemy import text
+from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker
 
 from effactor import Do, Timeout, free_sleep, free_wait_for_signal, program
 from effactor.cli._journal_view import lines_of_events
 from effactor.durable import Durable
 from effactor.interpreters import simulate
+from effactor.programs import Succeeded
 from effactor.sqlalchemy import transaction
 from effactor.testing import crash_sweep
 from effactor_interpreters.durable.interpreter import sql_engine_of
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker
-
-    from effactor.programs import Succeeded
 
 pytestmark = pytest.mark.parametrize("url", POSTGRES[2:3], indirect=True)
 

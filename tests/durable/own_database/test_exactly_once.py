@@ -3,14 +3,13 @@
 test_with_django.py runs these tests with `@atomic`, too.
 """
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from contextlib import nullcontext, suppress
 from contextvars import Context, copy_context
 from decimal import Decimal
-from typing import TYPE_CHECKING, Any
+from pathlib import Path
+from typing import Any
 
 import pytest
 from durable.own_database.banks import (
@@ -29,7 +28,7 @@ from durable.own_database.banks import (
 )
 from faulty_network import FaultyNetwork
 from lives import as_main, life, process
-from postgres_node import PASSWORD, USER
+from postgres_node import PASSWORD, USER, PostgresNode
 from sqlalchemy import text
 from sqlalchemy.orm import Session
 from sqlalchemy.util import await_only
@@ -39,6 +38,7 @@ from effactor import (
     Actor,
     ActorSystem,
     Do,
+    Program,
     SendOptions,
     fail,
     free_call,
@@ -53,13 +53,6 @@ from effactor.errors import RunStuck
 from effactor.programs import Again, step_cancelled
 from effactor_interpreters.durable.performing.performer import Performer
 from effactor_interpreters.durable.transactions import attempts, records
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from postgres_node import PostgresNode
-
-    from effactor import Program
 
 
 async def crash_after_first_step(body: Program[Any, Any], journal: object) -> None:

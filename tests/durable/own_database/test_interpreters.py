@@ -1,14 +1,13 @@
 """A `@transaction` is the step of the user's function, in each interpreter and on each engine."""
 
-from __future__ import annotations
-
 import asyncio
 import inspect
 import pickle
 import re
 import time
+from pathlib import Path
 from types import SimpleNamespace
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from durable.own_database.banks import (
@@ -23,6 +22,7 @@ from durable.own_database.banks import (
 )
 from durable.own_database.test_exactly_once import crash_after_first_step
 from lives import as_main, life, process, ticking
+from postgres_node import PostgresNode
 from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker
 from sqlalchemy.orm import Session, sessionmaker
 from waiting import block_until, until
@@ -35,11 +35,6 @@ from effactor.programs import step_cancelled
 from effactor.sqlalchemy import prune_transactions, transaction
 from effactor_interpreters.durable.transactions import step as step_module
 from effactor_interpreters.durable.transactions.attempts import ClaimedElsewhere
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from postgres_node import PostgresNode
 
 SESSIONS: Any = sessionmaker()
 

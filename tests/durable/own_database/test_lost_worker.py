@@ -4,8 +4,6 @@ Run as a script, this file is that worker. A stopped process stands for a lost m
 Postgres sees no end of its connections.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 import os
@@ -14,16 +12,20 @@ import signal
 import subprocess
 import sys
 import threading
+from collections.abc import AsyncGenerator, Callable
 from contextlib import ExitStack, asynccontextmanager
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final
+from pathlib import Path
+from typing import Any, Final
 from uuid import uuid4
 
 import pytest
 from durable.own_database.banks import POSTGRES, Bank, Gate, add, opened
 from lives import SERVICE, as_main, engine_of, outsider, process, ticking
 from pgbouncer_node import behind_pgbouncer
+from postgres_node import PostgresNode
 from sqlalchemy import make_url, text
+from sqlalchemy.orm import Session
 from waiting import until
 
 from effactor import ActorSystem, Do, Durable, program, pure
@@ -31,13 +33,6 @@ from effactor_interpreters.durable.sql import run_ownership
 from effactor_interpreters.durable.sql.lost_transactions import LostTransactions
 from effactor_interpreters.durable.transactions import attempts
 from effactor_interpreters.storage.transactions import execute
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator, Callable
-    from pathlib import Path
-
-    from postgres_node import PostgresNode
-    from sqlalchemy.orm import Session
 
 pytestmark = pytest.mark.parametrize("url", POSTGRES[:1], indirect=True)
 

@@ -3,26 +3,21 @@
 Run as a script, this file is that process.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal
 import subprocess
 import sys
-from typing import TYPE_CHECKING, Any
+from collections.abc import Callable
+from typing import Any
 
 import pytest
 from durable.own_database.banks import POSTGRES, Bank, add, at_commit, opened
 from lives import as_main, process
+from sqlalchemy.orm import Session
 from waiting import until
 
 from effactor_interpreters.durable.transactions import attempts
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from sqlalchemy.orm import Session
 
 
 def main_of(bank: Bank, before_commit: Callable[[Session], object]) -> Any:

@@ -1,29 +1,21 @@
 """A `@transaction` or `@atomic` that is called like a plain function fails."""
 
-from __future__ import annotations
-
 import asyncio
 import subprocess
 import sys
+from collections.abc import Callable, Generator
 from contextlib import contextmanager
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from format_6 import starting_in_format_6
 from lives import life, simulated
-from sqlalchemy.orm import sessionmaker
+from sqlalchemy.orm import Session, sessionmaker
 
-from effactor import ActorSystem, free_call, free_thread, gather, pure, traverse
+from effactor import ActorSystem, Program, free_call, free_thread, gather, pure, traverse
 from effactor.errors import RunStuck
 from effactor.interpreters import simulate
 from effactor.sqlalchemy import transaction
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Generator
-
-    from sqlalchemy.orm import Session
-
-    from effactor import Program
 
 REFUSAL = "mark_paid: a call of this @transaction only builds a step, and writes nothing"
 

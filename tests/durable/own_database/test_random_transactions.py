@@ -1,19 +1,14 @@
 """Users' transactions stay open while workers are killed. `open_transactions` has the oracle."""
 
-from __future__ import annotations
-
 import asyncio
-from typing import TYPE_CHECKING
+from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 from durable.own_database.open_transactions import run_trial
 from effort import SEED
 from real_replicas import Launcher, new_cluster, new_launcher
 from waiting import until
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from pathlib import Path
 
 IN_GATE = 3
 IN_CAMPAIGN = 50

@@ -1,10 +1,10 @@
 """What would break the promise of `@transaction` is refused, and commits nothing."""
 
-from __future__ import annotations
-
+from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from pathlib import Path
+from typing import Any
 
 import pytest
 from durable.own_database.banks import (
@@ -27,16 +27,10 @@ from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker
 from sqlalchemy.orm import Session, sessionmaker
 from waiting import until
 
-from effactor import free_call, zip_
+from effactor import Program, free_call, zip_
 from effactor.errors import Unencodable
 from effactor.sqlalchemy import transaction
 from effactor_interpreters.storage.values import Values
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from pathlib import Path
-
-    from effactor import Program
 
 
 async def durably(body: Program[Any], journal: Path, run: str = "r") -> Any:

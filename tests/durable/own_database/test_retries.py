@@ -1,7 +1,5 @@
 """Which errors of a transaction are tried again, when, and for how long; on plain values."""
 
-from __future__ import annotations
-
 import sqlite3
 from types import SimpleNamespace
 from typing import Any

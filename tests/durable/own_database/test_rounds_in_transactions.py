@@ -1,12 +1,11 @@
 """`signal(..., start=, connection=)` with each driver, live and in the simulator."""
 
-from __future__ import annotations
-
 import asyncio
 import inspect
+from collections.abc import Callable
 from functools import partial
 from importlib import import_module
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from durable.own_database.banks import on_postgres, opened
@@ -15,9 +14,6 @@ from sqlalchemy import text
 
 from effactor import Do, free_wait_for_signal, program
 from effactor.interpreters import simulate
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 
 @program

@@ -4,18 +4,18 @@
 compares.
 """
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Awaitable, Callable
 from contextlib import AsyncExitStack, suppress
 from functools import partial
 from importlib import import_module
 from itertools import count
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 import pytest
 from effort import seeds
 from lives import engine_of, process
+from postgres_node import PostgresNode
 from waiting import until
 
 from effactor import Do, Timeout, free_wait_for_signal, program
@@ -24,11 +24,6 @@ from effactor.errors import RunCancelled
 from effactor.interpreters import simulate
 from effactor.testing import crash_sweep
 from effactor_interpreters.storage.transactions import execute
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
-
-    from postgres_node import PostgresNode
 
 asyncpg: Any = import_module("asyncpg")
 

@@ -1,14 +1,13 @@
 """Runs in the user's database: SQLAlchemy's URLs and sessions, Alembic, and a pooler."""
 
-from __future__ import annotations
-
 import asyncio
 import inspect
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from importlib import import_module
-from typing import TYPE_CHECKING, Any
+from pathlib import Path
+from typing import Any
 
 import anyio.from_thread
 import anyio.to_thread
@@ -25,7 +24,9 @@ from durable.own_database.banks import (
 )
 from lives import as_main, life, outsider, process
 from pgbouncer_node import behind_pgbouncer
+from postgres_node import PostgresNode
 from sqlalchemy import create_engine, event, make_url, text
+from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker
 from sqlalchemy.orm import scoped_session
 from waiting import until
 
@@ -33,12 +34,6 @@ from effactor import Do, free_wait_for_signal, program
 from effactor.cli._run_databases import run_on_database
 from effactor.sqlalchemy import transaction
 from effactor_interpreters.storage.urls import plain_address
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from postgres_node import PostgresNode
-    from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker
 
 
 @program

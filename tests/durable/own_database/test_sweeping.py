@@ -1,39 +1,32 @@
 """`crash_sweep` and `kill_replica` with the user's databases, threads and servers."""
 
-from __future__ import annotations
-
 import asyncio
 import signal
 import sqlite3
 import threading
 import time
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import AsyncExitStack, closing
 from functools import partial
 from importlib import import_module
-from typing import TYPE_CHECKING, Any
+from pathlib import Path
+from typing import Any
 
 import httpx
 import pytest
 import uvicorn
 from durable.own_database.banks import POSTGRES, SQLITE, Bank, add, reset
 from lives import as_main
+from redis_servers import RedisServer
 from sqlalchemy import text
+from sqlalchemy.orm import Session
 
-from effactor import ActorSystem, Do, free_call, free_thread, free_wait_for_signal, program
+from effactor import ActorSystem, Do, Program, free_call, free_thread, free_wait_for_signal, program
 from effactor.durable import Durable
 from effactor.interpreters import Simulation, Verdict, simulate
 from effactor.programs import step_key
 from effactor.testing import crash_sweep
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-    from pathlib import Path
-
-    from redis_servers import RedisServer
-    from sqlalchemy.orm import Session
-
-    from effactor import Program
 
 asyncpg: Any = import_module("asyncpg")
 aiosqlite: Any = import_module("aiosqlite")

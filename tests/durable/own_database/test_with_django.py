@@ -1,7 +1,5 @@
 """`@atomic` passes the tests of `@transaction`, in a session of its own."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

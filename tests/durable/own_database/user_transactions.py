@@ -1,10 +1,9 @@
 """A user's transaction that starts and signals runs: on asyncpg, or in a view of Django."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from asyncio.subprocess import PIPE
+from collections.abc import AsyncGenerator
 from contextlib import asynccontextmanager
 from importlib import import_module
 from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, Protocol
@@ -13,8 +12,6 @@ from office_programs import serve_desk, take_order
 from run_module import command_for
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator
-
     from effactor.durable import Durable, DurableClient
 
 Isolation = Literal["READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"]

@@ -1,8 +1,7 @@
 """Databases for the page of runs."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from collections.abc import AsyncIterator
+from pathlib import Path
 
 import pytest
 import sample_runs
@@ -10,10 +9,6 @@ from ui_clients import Ledger, approval, bill, failing
 
 from effactor import ActorSystem
 from effactor.durable import Durable
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator
-    from pathlib import Path
 
 DATABASES = ["sqlite", pytest.param("postgres", marks=pytest.mark.process)]
 

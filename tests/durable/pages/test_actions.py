@@ -1,10 +1,9 @@
 """Signals and the four verbs, from the page of runs, on both databases."""
 
-from __future__ import annotations
-
 import asyncio
-from typing import TYPE_CHECKING
+from collections.abc import AsyncIterator
 
+import httpx
 import pytest
 from lives import engine_of
 from ui_clients import (
@@ -24,12 +23,6 @@ from effactor.durable import Durable
 from effactor.errors import RunCancelled, RunStuck, StoreFailed
 from effactor_interpreters.durable.pages import actions
 from effactor_interpreters.durable.pages.one_run import read_record
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator
-
-    import httpx
-
 
 pytestmark = pytest.mark.process
 

@@ -1,13 +1,12 @@
 """What `effactor ui` shows of a service that has only actors, and who holds an actor's lease."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import socket
 import sys
+from collections.abc import AsyncGenerator
 from contextlib import asynccontextmanager
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 import pytest
 from lease_rows import query
@@ -17,9 +16,6 @@ from waiting import until
 
 from effactor import ActorSystem, virtual
 from effactor_interpreters.live import world
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator
 
 pytestmark = pytest.mark.process
 

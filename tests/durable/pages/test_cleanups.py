@@ -1,10 +1,8 @@
 """What the page says about runs that are stuck in a cleanup, and about verbs that cannot act."""
 
-from __future__ import annotations
-
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
+import httpx
 import pytest
 from operator_situations import PROGRAMS, fill
 from ui_clients import OWN_ORIGIN, hidden_fields, links, text_of, viewing
@@ -12,9 +10,6 @@ from ui_clients import OWN_ORIGIN, hidden_fields, links, text_of, viewing
 from effactor import ActorSystem, Do, free_call, program
 from effactor.durable import Durable
 from effactor.errors import RunStuck
-
-if TYPE_CHECKING:
-    import httpx
 
 pytestmark = pytest.mark.process
 

@@ -1,13 +1,12 @@
 """`effactor ui` as a real process: who gets in, and what it says if it cannot start."""
 
-from __future__ import annotations
-
 import socket
 import sqlite3
 import sys
+from collections.abc import Iterator
 from contextlib import closing
 from importlib import import_module
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import httpx
 import pytest
@@ -17,10 +16,6 @@ from ui_pictures import serving
 
 from effactor.cli._main import main
 from effactor_interpreters.storage.postgres import driver
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from pathlib import Path
 
 pytestmark = pytest.mark.process
 

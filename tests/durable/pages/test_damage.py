@@ -1,15 +1,15 @@
 """Damaged or forged rows, and extreme values: other runs continue, and each view still answers."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import random
 import sqlite3
 import time
+from collections.abc import Sequence
 from contextlib import closing, suppress
 from functools import cache, partial
-from typing import TYPE_CHECKING, Any, NamedTuple
+from pathlib import Path
+from typing import Any, NamedTuple
 
 import pytest
 from effort import SEED
@@ -30,13 +30,13 @@ from effactor.programs import checkpoint, free_progress, free_run_child
 from effactor_interpreters.durable.machine.held_exceptions import HeldException
 from effactor_interpreters.durable.sql import run_ownership
 from effactor_interpreters.storage.schema import creation_script
-from effactor_interpreters.storage.transactions import execute, execute_many, for_sqlite
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-    from pathlib import Path
-
-    from effactor_interpreters.storage.transactions import Row, Transaction
+from effactor_interpreters.storage.transactions import (
+    Row,
+    Transaction,
+    execute,
+    execute_many,
+    for_sqlite,
+)
 
 pytestmark = pytest.mark.process
 

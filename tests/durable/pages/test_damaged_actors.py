@@ -1,13 +1,12 @@
 """A damaged row of the actors' tables stops only itself, and an operator can see and remove it."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import random
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import cache, partial
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple
 from unittest import mock
 
 import pytest
@@ -27,12 +26,7 @@ from effactor_interpreters.runtime.outbox.receivers import Receivers
 from effactor_interpreters.runtime.outbox.relays import outbox_of
 from effactor_interpreters.runtime.system.actor_system import system_of
 from effactor_interpreters.storage.outbox import entries as outbox
-from effactor_interpreters.storage.transactions import execute, execute_many
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-
-    from effactor_interpreters.storage.transactions import Row, Transaction
+from effactor_interpreters.storage.transactions import Row, Transaction, execute, execute_many
 
 pytestmark = pytest.mark.process
 

@@ -1,7 +1,5 @@
 """The dashboard counts all attempts, and has a way to each part of a long value and each child."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

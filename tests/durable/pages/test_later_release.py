@@ -1,7 +1,5 @@
 """What the pages say about a run that only a later release can read."""
 
-from __future__ import annotations
-
 from functools import partial
 
 import pytest

@@ -1,15 +1,16 @@
 """The dashboard finds an actor, shows its timers and messages, and retries or discards those."""
 
-from __future__ import annotations
-
 import re
 import sqlite3
+from collections.abc import AsyncIterator, Callable
 from contextlib import closing
 from datetime import UTC, datetime, timedelta
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from pathlib import Path
+from typing import Any
 
 import hanging
+import httpx
 import pytest
 from durable.database_work import WorkMeter
 from lease_rows import query
@@ -25,12 +26,6 @@ from effactor_interpreters.runtime.outbox import track_delivery
 from effactor_interpreters.storage import actor_queries
 from effactor_interpreters.storage.sqlite.database import SqliteDatabase
 from effactor_interpreters.storage.transactions import Transaction, execute
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Callable
-    from pathlib import Path
-
-    import httpx
 
 pytestmark = pytest.mark.process
 

@@ -1,14 +1,11 @@
 """The dashboard on Postgres: beside several replicas, with a read-only role, and in an outage."""
 
-from __future__ import annotations
-
-from contextlib import AsyncExitStack
-from typing import TYPE_CHECKING
+from contextlib import AbstractAsyncContextManager, AsyncExitStack
 from uuid import uuid4
 
 import pytest
 from lives import SERVICE, process
-from postgres_node import new_postgres
+from postgres_node import PostgresNode, new_postgres
 from ui_clients import hidden_fields, links, mounted, text_of, viewing
 from ui_troubles import (
     Customers,
@@ -25,11 +22,6 @@ from waiting import until
 from effactor import ActorSystem
 from effactor.durable import Durable
 from effactor_interpreters.storage.postgres import driver
-
-if TYPE_CHECKING:
-    from contextlib import AbstractAsyncContextManager
-
-    from postgres_node import PostgresNode
 
 pytestmark = pytest.mark.process
 

@@ -1,10 +1,9 @@
 """No view reads a whole table that grows with the runs. benchmarks/run_pages.py has the times."""
 
-from __future__ import annotations
-
 import re
+from collections.abc import Callable
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from ui_clients import links, mounted
@@ -13,9 +12,6 @@ from effactor import ActorSystem
 from effactor.durable import Durable
 from effactor_interpreters.durable.interpreter import sql_engine_of
 from effactor_interpreters.storage.transactions import Statement, Transaction, execute
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 pytestmark = pytest.mark.process
 

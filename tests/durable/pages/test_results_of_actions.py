@@ -1,10 +1,8 @@
 """What the dashboard says after an action, and which runs it offers to repair together."""
 
-from __future__ import annotations
-
 import re
-from typing import TYPE_CHECKING
 
+import httpx
 import pytest
 from lives import outsider, process
 from ui_clients import approval, hidden_fields, links, mounted, text_of, until_it_waits, viewing
@@ -20,13 +18,9 @@ from ui_troubles import (
 )
 
 from effactor import Do, fail, free_call, free_wait_for_signal, program
+from effactor.durable import Durable
 from effactor.programs import Again
 from effactor_interpreters.durable.pages import run_forms
-
-if TYPE_CHECKING:
-    import httpx
-
-    from effactor.durable import Durable
 
 pytestmark = pytest.mark.process
 

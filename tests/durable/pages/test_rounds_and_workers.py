@@ -1,7 +1,5 @@
 """What the pages say of rounds, and of workers that run only some workflows."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

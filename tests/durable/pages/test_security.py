@@ -1,11 +1,11 @@
 """Who may use the mounted page of runs, and what it lets out. The command is in test_command.py."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, override
+from pathlib import Path
+from typing import Any, override
 
+import httpx
 import pytest
 from fastapi import HTTPException, Request
 from pydantic import BaseModel, Field, SecretStr
@@ -26,11 +26,6 @@ from effactor import Actor, ActorSystem, virtual
 from effactor.durable import Durable, ui
 from effactor.errors import RunStuck
 from effactor_interpreters.durable.interpreter import sql_engine_of
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    import httpx
 
 pytestmark = pytest.mark.process
 

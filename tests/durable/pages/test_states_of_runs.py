@@ -1,14 +1,13 @@
 """The pages name the step that has failed, and show retries, cancellations and lost workers."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 import sys
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 from uuid import UUID
 
+import httpx
 import pytest
 from durable.database_work import WorkMeter
 from lives import outsider, process, ticking
@@ -37,9 +36,6 @@ from effactor_interpreters.durable.interpreter import sql_engine_of
 from effactor_interpreters.durable.pages import one_run, run_list
 from effactor_interpreters.durable.pages.causes import LIST_COLUMNS, read_runs
 from effactor_interpreters.storage.transactions import execute
-
-if TYPE_CHECKING:
-    import httpx
 
 pytestmark = pytest.mark.process
 

@@ -1,7 +1,5 @@
 """The rows and the axis of a run, and `Durable.history`."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 import sys

@@ -1,17 +1,17 @@
 """What the views of `effactor ui` show of `sample_runs`, on both databases."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 import shutil
 import sqlite3
+from collections.abc import AsyncIterator
 from contextlib import closing
 from pathlib import Path
-from typing import TYPE_CHECKING
 
+import httpx
 import pytest
 import sample_runs
+from postgres_node import PostgresNode
 from ui_clients import (
     OWN_ORIGIN,
     approval,
@@ -28,12 +28,6 @@ from effactor.durable import Durable
 from effactor.programs import free_progress, step_progress
 from effactor_interpreters.durable.pages import schedules
 from effactor_interpreters.storage.postgres import driver
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator
-
-    import httpx
-    from postgres_node import PostgresNode
 
 pytestmark = pytest.mark.process
 

@@ -1,7 +1,5 @@
 """The page of a run that waits in an inbox."""
 
-from __future__ import annotations
-
 import inbox_runs
 import pytest
 from ui_clients import links, text_of, viewing

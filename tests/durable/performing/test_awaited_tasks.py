@@ -3,10 +3,10 @@
 That needs private names of asyncio, so the gate also runs this file on the newest Python.
 """
 
-from __future__ import annotations
-
 import asyncio
-from typing import TYPE_CHECKING, Any
+from collections.abc import Awaitable, Callable, Coroutine
+from pathlib import Path
+from typing import Any
 
 import pytest
 from waiting import TIMEOUT
@@ -21,12 +21,8 @@ from effactor_interpreters.durable.performing.awaited_tasks import (
     waits_only_for,
 )
 
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Coroutine
-    from pathlib import Path
-
-    Call = Coroutine[Any, Any, bool]
-    Way = Callable[[Call], Awaitable[object]]
+type Call = Coroutine[Any, Any, bool]
+type Way = Callable[[Call], Awaitable[object]]
 
 
 async def directly(call: Call) -> object:

@@ -1,7 +1,5 @@
 """A durable step refuses subtasks that a repetition could swap without being noticed."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from contextlib import suppress

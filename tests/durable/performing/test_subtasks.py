@@ -1,7 +1,5 @@
 """A subtask has the same id in each repetition, and its chunks reach the progress log."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import suppress

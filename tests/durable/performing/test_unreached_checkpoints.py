@@ -1,11 +1,10 @@
 """A repeated step makes no new call while a stored checkpoint of that name stays unreached."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from durable.every_engine import on_engines, on_every_engine
@@ -14,15 +13,11 @@ from waiting import until
 
 from effactor import Actor, free_ask, free_call, virtual
 from effactor.agents import AgentActor, Task
+from effactor.durable import Durable
 from effactor.errors import RunStuck
 from effactor.programs import checkpoint, step_attempt, step_key
 
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
-
-    from effactor.durable import Durable
-
-    Body = Callable[[], Awaitable[object]]
+type Body = Callable[[], Awaitable[object]]
 
 STUCK = "begins a new checkpoint 'pay', but has not reached its stored checkpoints"
 

@@ -1,12 +1,11 @@
 """In format 6, a step that recognizes none of its checkpoints is stuck, or warns."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Awaitable, Callable, Coroutine, Iterable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from durable.every_engine import on_every_engine
@@ -24,18 +23,14 @@ from effactor import (
     perform,
     virtual,
 )
+from effactor.actors import MiddlewareContext, Next
 from effactor.agents import AgentActor, Task
 from effactor.durable import Durable
 from effactor.errors import RunStuck
 from effactor.programs import checkpoint, step_attempt, step_key
 from effactor.testing import crash_sweep
 
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Coroutine, Iterable, Iterator
-
-    from effactor.actors import MiddlewareContext, Next
-
-    Body = Callable[[], Coroutine[Any, Any, object]]
+type Body = Callable[[], Coroutine[Any, Any, object]]
 
 STUCK = "recognized none of its stored checkpoints named 'pay'"
 WARNING = "begins the new checkpoint"

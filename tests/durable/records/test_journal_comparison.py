@@ -1,7 +1,5 @@
 """`ReactionRecorder` on plain values. The scenarios are in `test_changes_of_code`."""
 
-from __future__ import annotations
-
 import re
 from typing import Any, Final
 

@@ -1,7 +1,5 @@
 """A run that has read a substitute decides as with the real class, or is stuck until `resume`."""
 
-from __future__ import annotations
-
 import asyncio
 import sys
 from collections.abc import Iterator

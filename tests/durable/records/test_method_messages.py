@@ -1,8 +1,8 @@
 """Stores keep the message of an `@actormethod` as they keep a hand-written one."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Any
+from collections.abc import AsyncIterator
+from pathlib import Path
+from typing import Any
 from unittest.mock import patch
 
 import pytest
@@ -24,10 +24,6 @@ from effactor import (
 from effactor.durable import Durable
 from effactor.errors import RunStuck
 from effactor_interpreters.runtime.outbox.receivers import Receivers
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator
-    from pathlib import Path
 
 SQL = ["sqlite", pytest.param("postgres", marks=pytest.mark.process)]
 TEMPORAL = pytest.param("temporal", marks=pytest.mark.process)

@@ -3,15 +3,14 @@
 Two stores get the same ids and idempotency keys, and the runs in them must still draw other values.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import re
 import sqlite3
 from contextlib import closing
 from datetime import timedelta
-from typing import TYPE_CHECKING, Any, NamedTuple
+from pathlib import Path
+from typing import Any, NamedTuple
 
 import httpx
 import pytest
@@ -44,9 +43,6 @@ from effactor_interpreters.durable.records.programs import DecodedCall, Programs
 from effactor_interpreters.durable.records.steps import DurableStep
 from effactor_interpreters.live.world import LiveWorld
 from effactor_interpreters.runtime.system.actor_system import system_of
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 
 class Drawn(NamedTuple):

@@ -1,7 +1,5 @@
 """A step on Temporal can name what the programs use, and nothing else."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

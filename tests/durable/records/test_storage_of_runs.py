@@ -1,17 +1,17 @@
 """What a run stores, when it stores it, and what somebody who reads or writes the file can do."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import sqlite3
 from contextlib import closing
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any
+from pathlib import Path
+from typing import Any
 
 import pytest
 from effort import SEED, scaled
 from lives import DAY, as_main, engine_of, events_of, life, outsider, process, simulated, slow
+from postgres_node import PostgresNode
 from waiting import until
 
 from effactor import (
@@ -31,14 +31,8 @@ from effactor_interpreters.durable.records.events import Reaction, RunWait
 from effactor_interpreters.durable.sql import inbox, journal, run_ownership
 from effactor_interpreters.durable.sql.run_ownership import refuse
 from effactor_interpreters.storage.sqlite.database import SqliteDatabase
+from effactor_interpreters.storage.transactions import Transaction
 from effactor_interpreters.storage.values import shown
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from postgres_node import PostgresNode
-
-    from effactor_interpreters.storage.transactions import Transaction
 
 
 @pytest.fixture

@@ -1,7 +1,5 @@
 """A codec whose output differs between calls works, or is named in the error."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable
 from dataclasses import dataclass, field

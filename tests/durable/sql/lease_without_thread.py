@@ -1,22 +1,15 @@
 """A `ServerLease` that renews on the loop of its test, so that the test controls its clock."""
 
-from __future__ import annotations
-
 import asyncio
-from typing import TYPE_CHECKING, Any, TypeVar, cast
+from collections.abc import Callable, Coroutine
+from typing import Any, cast
 
+from effactor_interpreters.durable.sql.lease_thread import LeaseThread
 from effactor_interpreters.durable.sql.lost_transactions import LostTransactions
 from effactor_interpreters.durable.sql.replica_leases import ServerLease
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Coroutine
-
-    from effactor_interpreters.durable.sql.lease_thread import LeaseThread
-    from effactor_interpreters.runtime.state.world import World
-    from effactor_interpreters.storage.database import Database
-    from effactor_interpreters.storage.transactions import Transaction
-
-A = TypeVar("A")
+from effactor_interpreters.runtime.state.world import World
+from effactor_interpreters.storage.database import Database
+from effactor_interpreters.storage.transactions import Transaction
 
 
 class _NoThread:
@@ -30,7 +23,7 @@ class _NoThread:
     async def start(self, on_hang: Callable[[], None]) -> None:
         pass
 
-    async def run(self, work: Coroutine[Any, Any, A]) -> A:
+    async def run[A](self, work: Coroutine[Any, Any, A]) -> A:
         return await work
 
     def stop(self) -> None:
@@ -43,7 +36,7 @@ class _NoThread:
         else:
             work.close()
 
-    async def write(self, make: Callable[[], Transaction[A]], **options: bool) -> A:
+    async def write[A](self, make: Callable[[], Transaction[A]], **options: bool) -> A:
         return await self._database.write(make, is_repeatable=True, **options)
 
     def call_on_worker_loop(self, callback: Callable[[], None]) -> None:

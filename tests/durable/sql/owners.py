@@ -4,8 +4,6 @@ As a script, this module forks one for each request. So a process starts in mill
 is forked from pytest, which has threads.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import logging
@@ -17,9 +15,10 @@ import subprocess
 import sys
 import time
 import traceback
+from collections.abc import AsyncGenerator, Awaitable, Callable
 from contextlib import asynccontextmanager, suppress
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final, NoReturn
+from typing import Any, Final, NoReturn
 from uuid import uuid4
 
 from lives import engine_of
@@ -30,9 +29,6 @@ from workload import HANDLERS, Ledger, everything
 from effactor import ActorSystem, Do, free_call, free_sleep, free_wait_for_signal, program
 from effactor.durable import Durable
 from effactor.errors import RunSuspended, StoreFailed
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator, Awaitable, Callable
 
 FILE: Final = "shop.db"
 AT_ONCE: Final = 40

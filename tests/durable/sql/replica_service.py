@@ -1,7 +1,5 @@
 """A web service with durable runs, for `uvicorn --workers`. EFFACTOR_STORE names its database."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import AsyncGenerator
 from contextlib import asynccontextmanager

@@ -1,11 +1,10 @@
 """More runs than threads: they wait, in the database or in line, and use up no timeout."""
 
-from __future__ import annotations
-
 import asyncio
 import time
+from collections.abc import AsyncGenerator
 from contextlib import asynccontextmanager
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 import pytest
 from lives import SERVICE, outsider, simulated
@@ -24,9 +23,6 @@ from effactor import (
     race,
 )
 from effactor.durable import Durable
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator
 
 RUNS: Final = "postgresql://db/runs"
 THREADS: Final = 2

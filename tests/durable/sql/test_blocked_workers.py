@@ -4,8 +4,6 @@ The cases of a test mostly wait for leases, so they run side by side, each in it
 `make campaign-versions` runs this file on the other versions of Python.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import AsyncGenerator, Awaitable, Callable, Iterable, Iterator

@@ -1,32 +1,25 @@
 """A replica under load: steps that block, few connections, a batch, long runs, and a failover."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections import Counter
-from typing import TYPE_CHECKING, Any
+from pathlib import Path
+from typing import Any
 
 import pytest
 from durable.every_engine import on_engines
 from lives import DAY, Engine, as_main, engine_of, process, simulated, slow, waits
-from postgres_node import Role, new_postgres
+from postgres_node import PostgresNode, Role, new_postgres
 from waiting import eventually, until
 
 from effactor import ActorSystem, Do, free_call, free_wait_for_signal, gather, program, pure
+from effactor.durable import Durable
 from effactor.errors import StoreFailed
 from effactor_interpreters.durable.sql import replica, step_turns
 from effactor_interpreters.durable.sql.step_turns import StepTurns
 from effactor_interpreters.storage.postgres import database as postgres
 from effactor_interpreters.storage.postgres import driver
 from effactor_interpreters.storage.transactions import execute
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from postgres_node import PostgresNode
-
-    from effactor.durable import Durable
 
 
 def replica_of(durable: Durable) -> replica.Replica:

@@ -1,23 +1,18 @@
 """The rules of crash isolation. The tests set the crash counts, and kill no process."""
 
-from __future__ import annotations
-
 import asyncio
 from functools import partial
-from typing import TYPE_CHECKING
 
 from lives import DAY, engine_of, outsider, process, simulated
 
 from effactor import Do, free_call, program
+from effactor.durable import Durable
 from effactor.programs import every
 from effactor_interpreters.durable.sql.crash_isolation import (
     MAX_ATTRIBUTED_CRASHES,
     SUSPECT_CRASHES,
 )
 from effactor_interpreters.storage.transactions import execute
-
-if TYPE_CHECKING:
-    from effactor.durable import Durable
 
 BEGUN: list[None] = []  # one item for each call of `work`
 

@@ -4,8 +4,6 @@ Version 2 is compatible with version 1. Version 3 inserts a step without `free_p
 of the two are stuck under each other's code, and must lose nothing by that.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import shutil
@@ -13,8 +11,8 @@ import signal
 import socket
 import subprocess
 import sys
+from contextlib import AbstractContextManager
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import pytest
 from waiting import until
@@ -23,12 +21,8 @@ import demo_kill
 from demo_kill import SEATS, Crowd, unfinished_payments, url, uvicorn
 from effactor import ActorSystem
 from effactor.durable import Durable
+from effactor_interpreters.durable.records.events import State
 from purchase import PRICE
-
-if TYPE_CHECKING:
-    from contextlib import AbstractContextManager
-
-    from effactor_interpreters.durable.records.events import State
 
 pytestmark = pytest.mark.campaign
 

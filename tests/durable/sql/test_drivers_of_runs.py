@@ -1,14 +1,12 @@
 """What a replica and its drivers do with one run: commits, steps, memory and tasks."""
 
-from __future__ import annotations
-
 import asyncio
 from functools import partial
-from typing import TYPE_CHECKING
 
 import pytest
 from lease_rows import take
 from lives import DAY, as_main, engine_of, process, simulated
+from postgres_node import PostgresNode
 
 from effactor import (
     Do,
@@ -26,9 +24,6 @@ from effactor_interpreters.durable.sql.inbox import NewItem
 from effactor_interpreters.durable.sql.replica import Replica
 from effactor_interpreters.storage.store import ActorCommit, StoredName, StoredReply
 from effactor_interpreters.storage.transactions import execute
-
-if TYPE_CHECKING:
-    from postgres_node import PostgresNode
 
 
 @program

@@ -1,7 +1,5 @@
 """A due timeout of a durable run waits for the outcomes of the steps that have ended."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 

@@ -3,15 +3,15 @@
 No replica runs here. Each test plays the replicas "ada" and "bob" itself.
 """
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import AsyncIterator, Callable
 from functools import partial
-from typing import TYPE_CHECKING, cast
+from typing import cast
 
 import pytest
 from durable.sql.lease_without_thread import lease_without_thread
 from overlaps import Tables, new_tables
+from postgres_node import PostgresNode
 
 from effactor import ActorSystem
 from effactor.errors import RunStuck
@@ -21,18 +21,11 @@ from effactor_interpreters.durable.records.programs import ProgramCall
 from effactor_interpreters.durable.sql import commands, inbox, journal, progress_log, run_ownership
 from effactor_interpreters.durable.sql.checkpoints import SqlCheckpoints
 from effactor_interpreters.durable.sql.inbox import NewItem
+from effactor_interpreters.durable.sql.replica_leases import Lease
 from effactor_interpreters.durable.sql.run_ownership import LostRun, Ownership
 from effactor_interpreters.runtime.system.actor_system import system_of
 from effactor_interpreters.storage.checkpoints import CheckpointRow
-from effactor_interpreters.storage.transactions import execute
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Callable
-
-    from postgres_node import PostgresNode
-
-    from effactor_interpreters.durable.sql.replica_leases import Lease
-    from effactor_interpreters.storage.transactions import Transaction
+from effactor_interpreters.storage.transactions import Transaction, execute
 
 NOW = 100.0
 LEASE = 600.0

@@ -1,9 +1,7 @@
 """What each transaction of a journal reads and stores. test_fences.py lets them meet others."""
 
-from __future__ import annotations
-
 import json
-from typing import TYPE_CHECKING
+from collections.abc import Callable, Iterator
 from unittest.mock import Mock, call
 
 import pytest
@@ -18,12 +16,7 @@ from effactor_interpreters.durable.sql.journal import Page, RunUpdate
 from effactor_interpreters.durable.sql.marks import Mark
 from effactor_interpreters.durable.sql.progress_log import Batch
 from effactor_interpreters.durable.sql.run_ownership import LostRun, Ownership
-from effactor_interpreters.storage.transactions import execute
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-
-    from effactor_interpreters.storage.transactions import Transaction
+from effactor_interpreters.storage.transactions import Transaction, execute
 
 STARTED = 50.0
 NOW = 100.0
@@ -75,8 +68,7 @@ def end(update: RunUpdate) -> Transaction[list[str]]:
     return journal.end(update, FAILURE, 1 + len(update.events), [], NOW)
 
 
-if TYPE_CHECKING:
-    Write = Callable[[RunUpdate], Transaction[object]]
+type Write = Callable[[RunUpdate], Transaction[object]]
 
 ALL_WRITES = (journal.append_one, append, journal.store_last_events, again, end)
 

@@ -1,7 +1,5 @@
 """Durable workflows in real processes, which are killed, paused, forked and out of space."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import re
@@ -13,7 +11,7 @@ from collections.abc import Awaitable, Callable, Iterator
 from contextlib import closing
 from pathlib import Path
 from random import Random
-from typing import Any, TypeVar
+from typing import Any
 
 import pytest
 from durable.sql import owners as lives
@@ -26,8 +24,6 @@ from workload import KNOCKS
 from effactor import Succeeded
 from effactor.durable import Durable
 from effactor_interpreters.storage.values import Values
-
-A = TypeVar("A")
 
 pytestmark = pytest.mark.process
 
@@ -48,7 +44,7 @@ def column(owners: Owners, sql: str) -> list[Any]:
     return [row[0] for row in rows(owners, sql)]
 
 
-def from_outside(owners: Owners, call: Callable[[Durable], Awaitable[A]]) -> A:
+def from_outside[A](owners: Owners, call: Callable[[Durable], Awaitable[A]]) -> A:
     async def main() -> A:
         async with outsider(order, path=owners.path) as durable:
             return await call(durable)

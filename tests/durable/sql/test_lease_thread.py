@@ -1,41 +1,34 @@
 """A worker on Postgres whose event loop is blocked. Each block lasts until a condition holds."""
 
-from __future__ import annotations
-
 import asyncio
 import ctypes
 import logging
 import os
 import threading
 import warnings
+from collections.abc import Callable, Generator, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from functools import partial
+from pathlib import Path
 from types import SimpleNamespace
-from typing import TYPE_CHECKING, Any, override
+from typing import Any, override
 from uuid import uuid4
 
 import pytest
 from lives import as_main, engine_of, process
 from overlaps import new_tables
+from postgres_node import PostgresNode
 from waiting import TIMEOUT, block_until, until
 
 from effactor import free_call, free_thread, gather
+from effactor.durable import Durable
 from effactor.errors import StoreFailed, Timeout
 from effactor_interpreters.durable.performing.performer import LOG
 from effactor_interpreters.durable.sql import lease_thread, run_ownership
+from effactor_interpreters.durable.sql.replica_leases import Lease
 from effactor_interpreters.storage.postgres import database as postgres
-from effactor_interpreters.storage.transactions import execute
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Generator, Iterator
-    from pathlib import Path
-
-    from postgres_node import PostgresNode
-
-    from effactor.durable import Durable
-    from effactor_interpreters.durable.sql.replica_leases import Lease
-    from effactor_interpreters.storage.transactions import Transaction
+from effactor_interpreters.storage.transactions import Transaction, execute
 
 LEASE = 3  # seconds; a busy machine must be able to renew within them
 HOUR = 3600

@@ -1,24 +1,18 @@
 """`LeaseThread` with a fake database, and with a clock that only the test moves."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
+from collections.abc import AsyncIterator, Callable
 from functools import partial
 from types import SimpleNamespace
-from typing import TYPE_CHECKING, Any, NamedTuple, override
+from typing import Any, NamedTuple, override
 
 import pytest
 from waiting import TIMEOUT
 
 from effactor_interpreters.durable.sql import lease_thread
 from effactor_interpreters.storage.postgres.database import ServerIsFull
-from effactor_interpreters.storage.transactions import execute
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Callable
-
-    from effactor_interpreters.storage.transactions import Transaction
+from effactor_interpreters.storage.transactions import Transaction, execute
 
 LEASE = 10  # so the thread checks once a second
 

@@ -1,13 +1,12 @@
 """Each kind of lease on tables in memory and a fake clock. See also test_server_leases.py."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 import sqlite3
+from collections.abc import Awaitable, Callable, Iterator
 from datetime import UTC, datetime
 from functools import wraps
-from typing import TYPE_CHECKING, NamedTuple, ParamSpec, TypeVar, cast
+from typing import NamedTuple, cast
 
 import pytest
 from durable.sql.lease_without_thread import lease_without_thread
@@ -17,18 +16,10 @@ from worlds import FakeClockLoop
 from effactor.errors import RunStuck, StoreFailed
 from effactor_interpreters.durable.sql.replica_leases import Lease, SimulatedLease, leases_of
 from effactor_interpreters.durable.sql.run_ownership import DUE, ENDED, replica_names
+from effactor_interpreters.runtime.state.world import World
+from effactor_interpreters.storage.database import Database
 from effactor_interpreters.storage.postgres.database import PostgresDatabase
-from effactor_interpreters.storage.transactions import execute
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Iterator
-
-    from effactor_interpreters.runtime.state.world import World
-    from effactor_interpreters.storage.database import Database
-    from effactor_interpreters.storage.transactions import Transaction
-
-A = TypeVar("A")
-P = ParamSpec("P")
+from effactor_interpreters.storage.transactions import Transaction, execute
 
 LEASE = 30  # seconds
 FAILURE = StoreFailed("the store", "it is down")
@@ -39,7 +30,7 @@ RENEWAL = {"is_one_statement": True, "is_repeatable": True}
 TAKEOVER = {"is_repeatable": True}
 
 
-def on_fake_clock(test: Callable[P, Awaitable[None]]) -> Callable[P, None]:
+def on_fake_clock[**P](test: Callable[P, Awaitable[None]]) -> Callable[P, None]:
     @wraps(test)
     def run(*args: P.args, **kwargs: P.kwargs) -> None:
         with asyncio.Runner(loop_factory=FakeClockLoop) as runner:
@@ -79,14 +70,14 @@ class Server:
         self.troubles: dict[int, Callable[[], Awaitable[object]]] = {}
         self._tables = tables
 
-    async def write(self, make: Callable[[], Transaction[A]], **options: bool) -> A:
+    async def write[A](self, make: Callable[[], Transaction[A]], **options: bool) -> A:
         trouble = self.troubles.get(len(self.requests))
         self.requests.append(Request(seconds(), options))
         if trouble is not None:
             await trouble()
         return self._tables.write(make())
 
-    async def read(self, make: Callable[[], Transaction[A]]) -> A | tuple[()]:
+    async def read[A](self, make: Callable[[], Transaction[A]]) -> A | tuple[()]:
         """SQLite has no table of locks, so only the names of the replicas can be read."""
         return self._tables.write(make()) if make is replica_names else ()
 

@@ -1,11 +1,10 @@
 """Limits and children on SQL: exact times, deployments, repeated and late steps, and the tables."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import AsyncExitStack
+from datetime import datetime
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from durable.every_engine import on_engines
@@ -25,6 +24,7 @@ from effactor import (
     pure,
 )
 from effactor.coordination import Limit
+from effactor.durable import Durable
 from effactor.programs import Again, free_cron
 from effactor_interpreters.durable.performing import permits
 from effactor_interpreters.durable.performing.run_steps import (
@@ -36,13 +36,7 @@ from effactor_interpreters.durable.records.child_ids import default_id
 from effactor_interpreters.durable.records.steps import DurableStep
 from effactor_interpreters.durable.sql import journal, replica
 from effactor_interpreters.durable.sql.run_ownership import DUE, LostRun, Ownership
-from effactor_interpreters.storage.transactions import execute
-
-if TYPE_CHECKING:
-    from datetime import datetime
-
-    from effactor.durable import Durable
-    from effactor_interpreters.storage.transactions import Transaction
+from effactor_interpreters.storage.transactions import Transaction, execute
 
 TABLES = ("limits", "tickets", "rests", "children")
 STARTS: list[float] = []

@@ -1,7 +1,5 @@
 """A worker loads only the oldest signals of each name, and no program can tell."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 from functools import partial

@@ -1,7 +1,5 @@
 """The runs of one file or schema belong to one service."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

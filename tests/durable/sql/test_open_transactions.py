@@ -1,16 +1,15 @@
 """A start or a signal with `connection=` leaves a request, which counts from its commit."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import logging
 import re
 from collections import deque
+from collections.abc import AsyncGenerator, Awaitable, Callable
 from contextlib import asynccontextmanager
 from dataclasses import replace
 from functools import partial
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 from unittest.mock import AsyncMock, Mock
 
 import httpx
@@ -26,7 +25,7 @@ from effactor import Do, free_wait_for_signal, program, pure
 from effactor.cli._main import main
 from effactor.cli._run_databases import run_on_database
 from effactor.coordination import Limit
-from effactor.durable import Durable, ui
+from effactor.durable import Durable, RunStatus, ui
 from effactor.errors import RunStuck
 from effactor.programs import free_start
 from effactor_interpreters.durable.interpreter import listed_status
@@ -35,12 +34,6 @@ from effactor_interpreters.durable.sql.admitter import Admitter
 from effactor_interpreters.durable.sql.run_ownership import DUE
 from effactor_interpreters.storage.errors import StoreFailed
 from effactor_interpreters.storage.postgres import database as postgres
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator, Awaitable, Callable
-
-    from effactor.durable import RunStatus
-
 
 LEVELS = ["read_committed", "repeatable_read", "serializable"]
 each_level = pytest.mark.parametrize("level", LEVELS)

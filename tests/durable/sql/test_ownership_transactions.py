@@ -1,9 +1,7 @@
 """What each transaction of replicas and claims does to the rows. See also test_fences.py."""
 
-from __future__ import annotations
-
 import json
-from typing import TYPE_CHECKING
+from collections.abc import Callable, Iterator
 
 import pytest
 from releases.direct_tables import HELD, Columns, DirectTables, direct_tables
@@ -22,12 +20,7 @@ from effactor_interpreters.durable.sql.run_ownership import (
     Refusal,
     Renewal,
 )
-from effactor_interpreters.storage.transactions import execute
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-
-    from effactor_interpreters.storage.transactions import Transaction
+from effactor_interpreters.storage.transactions import Transaction, execute
 
 NOW = 100.0
 LEASE = 30.0
@@ -71,9 +64,8 @@ def refuse(error: RunStuck = MISFIT, *, is_suspect: bool = False) -> Transaction
     return run_ownership.refuse(OWNED, error, inbox_read=2, now=NOW, is_suspect=is_suspect)
 
 
-if TYPE_CHECKING:
-    Change = Callable[[], Transaction[object]]
-    Removal = Callable[[], Transaction[list[RunStuck]]]
+type Change = Callable[[], Transaction[object]]
+type Removal = Callable[[], Transaction[list[RunStuck]]]
 
 
 # ---------------------------------------------------------------- replicas

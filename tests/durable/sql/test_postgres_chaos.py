@@ -1,7 +1,5 @@
 """Three real replicas work under faults, and all results are exact."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections.abc import Awaitable, Callable, Iterator

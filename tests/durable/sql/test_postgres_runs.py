@@ -1,18 +1,18 @@
 """What only runs in Postgres have: the caller's transaction, and a database that cannot be used."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 import traceback
+from collections.abc import AsyncGenerator
 from contextlib import asynccontextmanager, suppress
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import postgres_node
 import pytest
 from faulty_network import FaultyNetwork
 from kafka_servers import new_name
 from lives import DAY, as_main, engine_of, let_fail, outsider, process
+from postgres_node import PostgresNode
 from waiting import until
 
 from effactor import Do, free_call, free_wait_for_signal, program, pure
@@ -20,14 +20,7 @@ from effactor._internal.arguments import import_optional
 from effactor.coordination import Limit
 from effactor.errors import RunStuck, StoreFailed
 from effactor_interpreters.durable.sql import run_ownership
-from effactor_interpreters.storage.transactions import execute
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator
-
-    from postgres_node import PostgresNode
-
-    from effactor_interpreters.storage.transactions import Transaction
+from effactor_interpreters.storage.transactions import Transaction, execute
 
 asyncpg = import_optional("these tests", "asyncpg", "asyncpg", "postgres")
 

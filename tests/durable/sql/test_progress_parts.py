@@ -1,12 +1,11 @@
 """The table, the buffer and the readers of the progress log, each alone. They are quick to run."""
 
-from __future__ import annotations
-
 import asyncio
 import math
+from collections.abc import Iterator
 from functools import partial
 from types import SimpleNamespace
-from typing import TYPE_CHECKING, Any, cast
+from typing import Any, cast
 from unittest.mock import Mock
 
 import pytest
@@ -24,9 +23,6 @@ from effactor_interpreters.durable.sql.progress_readers import ProgressReaders
 from effactor_interpreters.durable.sql.run_ownership import ENDED, LostRun, Ownership
 from effactor_interpreters.storage.database import Hints
 from effactor_interpreters.storage.values import Values
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
 
 OWNED = Ownership("r", "ada", 1)
 

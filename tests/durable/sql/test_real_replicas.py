@@ -4,8 +4,6 @@ Steps wait at gates, so each fault comes at a known point. A replica with a shor
 early on a busy machine, and no assertion depends on its not doing so.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import socket

@@ -1,12 +1,11 @@
 """Faults of a simulation kill and pause replicas: as a test says, and as a search chooses."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
+from collections.abc import AsyncGenerator, Awaitable, Callable, Coroutine
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from functools import partial, wraps
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 import pytest
 from lives import DAY, Book, Note, Read, as_main, events_of, slow
@@ -30,11 +29,7 @@ from effactor.faults import Faults
 from effactor.interpreters import Simulation, explore, replay, simulate
 from effactor.programs import never, step_key
 from effactor_interpreters.durable.sql.replica import Replica
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator, Awaitable, Callable, Coroutine
-
-    from effactor_interpreters.storage.transactions import Transaction
+from effactor_interpreters.storage.transactions import Transaction
 
 POSTGRES = "postgresql://db/shop"
 TEMPORAL = "temporal://localhost:7233/default/shop"

@@ -3,14 +3,13 @@
 These tests run the real SQL in virtual time. Those with real processes are elsewhere.
 """
 
-from __future__ import annotations
-
 import asyncio
 import sqlite3
 import time
+from collections.abc import Callable
 from contextlib import closing, suppress
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from durable.sql.lease_without_thread import lease_without_thread
@@ -41,17 +40,13 @@ from effactor import (
     race,
     virtual,
 )
+from effactor.durable import Durable
 from effactor.errors import RunStuck
 from effactor.programs import Again, every, step_key
 from effactor_interpreters.durable.sql import replica, replica_leases
 from effactor_interpreters.durable.sql.inbox import UNREAD_LIMIT
+from effactor_interpreters.durable.sql.routing import Workflows
 from effactor_interpreters.storage.transactions import execute
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor.durable import Durable
-    from effactor_interpreters.durable.sql.routing import Workflows
 
 SERVER = "postgresql://db/shop"
 

@@ -1,15 +1,14 @@
 """After a restore, the work in the backup keeps its keys, and later work gets new ones."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import re
+from collections.abc import AsyncGenerator
 from contextlib import asynccontextmanager
 from datetime import datetime
 from functools import partial
 from random import Random
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from durable.restored_shop import SimulatedBackups
@@ -33,16 +32,11 @@ from effactor import (
 )
 from effactor.actors import SendOptions
 from effactor.durable import Durable
-from effactor.interpreters import simulate
+from effactor.interpreters import Simulation, simulate
 from effactor.programs import Again, free_cron, free_start, step_key
 from effactor_interpreters.storage.outbox import entries as outbox
 from effactor_interpreters.storage.outbox.message_secrets import DerivedIds
 from effactor_interpreters.storage.transactions import execute
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator
-
-    from effactor.interpreters import Simulation
 
 BACKUPS = SimulatedBackups()
 HOUR = 3600

@@ -1,8 +1,6 @@
 """Which signal gives a new round its secret, on the rows themselves."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from collections.abc import Iterator
 
 import pytest
 from releases.direct_tables import DirectTables, direct_tables
@@ -18,9 +16,6 @@ from effactor_interpreters.durable.records.signal_secrets import (
 from effactor_interpreters.durable.sql import inbox
 from effactor_interpreters.durable.sql.inbox import InboxItem
 from effactor_interpreters.durable.sql.round_secrets import NextRound, PreviousRound, take_secret
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
 
 
 @pytest.fixture

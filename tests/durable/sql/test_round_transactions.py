@@ -1,8 +1,6 @@
 """What the transactions of rounds and of routing do to the rows. They are quick to run."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from collections.abc import Iterator, Sequence
 
 import pytest
 from releases.direct_tables import DirectTables, direct_tables
@@ -29,9 +27,6 @@ from effactor_interpreters.durable.sql import (
 )
 from effactor_interpreters.durable.sql.inbox import DeliveryOutcome, NewItem
 from effactor_interpreters.durable.sql.round_secrets import PreviousRound
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
 
 OLD = ProgramCall("old", "old()", "old digest", '["",[""]]')
 NEW = ProgramCall("new", "new()", "new digest", '["",[]]')

@@ -1,19 +1,18 @@
 """`signal(..., start=call)`: each hard case. test_random_rounds.py has the oracle."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 import sys
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from durable.every_engine import on_engines
 from lives import DAY, Engine, engine_of, outsider, process, simulated, waits
 from overlaps import new_tables
+from postgres_node import PostgresNode
 from releases.direct_tables import direct_tables
 from waiting import until
 
@@ -27,6 +26,7 @@ from effactor import (
     free_wait_for_signal,
     program,
 )
+from effactor.durable import Durable
 from effactor.errors import Failed, RunCancelled, RunStuck
 from effactor.programs import Again, never, step_key
 from effactor_interpreters.durable.machine.state_machine import Ending
@@ -44,11 +44,6 @@ from effactor_interpreters.durable.sql import (
 from effactor_interpreters.durable.sql.inbox import NewItem
 from effactor_interpreters.durable.sql.round_secrets import PreviousRound
 from effactor_interpreters.storage.transactions import execute
-
-if TYPE_CHECKING:
-    from postgres_node import PostgresNode
-
-    from effactor.durable import Durable
 
 on_sql = on_engines("simulated", "sqlite", "postgres")
 GO = "signal 'go'"

@@ -1,20 +1,16 @@
 """A lease on a server, as its own process sees it. The tests set the clocks, and delay answers."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from datetime import UTC, datetime
-from typing import TYPE_CHECKING, cast
+from typing import cast
 
 import pytest
 from durable.sql.lease_without_thread import lease_without_thread
 
 from effactor_interpreters.durable.sql.replica_leases import ServerLease
 from effactor_interpreters.durable.sql.run_ownership import Renewal
-
-if TYPE_CHECKING:
-    from effactor_interpreters.runtime.state.world import World
-    from effactor_interpreters.storage.database import Database
+from effactor_interpreters.runtime.state.world import World
+from effactor_interpreters.storage.database import Database
 
 LEASE = 10  # seconds
 DELAY = 3  # seconds for each answer of the server

@@ -3,22 +3,21 @@
 In tests/storage, test_postgres_batches.py has the rules, and test_serial_order.py the oracle.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import re
 import subprocess
 import sys
 from collections import Counter
+from collections.abc import Callable, Iterator
 from types import SimpleNamespace
-from typing import TYPE_CHECKING, Any, Final, override
+from typing import Any, Final, override
 
 import forced_batches
 import pytest
 from faulty_network import FaultyNetwork
 from overlaps import asyncpg
-from postgres_node import with_search_path
+from postgres_node import PostgresNode, with_search_path
 from run_module import command_for
 from waiting import TIMEOUT, until
 
@@ -33,13 +32,7 @@ from effactor_interpreters.storage.database import CommitUnknown
 from effactor_interpreters.storage.postgres import driver, lockstep
 from effactor_interpreters.storage.postgres.batches import Batch
 from effactor_interpreters.storage.shareable import Kind
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-
-    from postgres_node import PostgresNode
-
-    from effactor_interpreters.storage.transactions import Transaction
+from effactor_interpreters.storage.transactions import Transaction
 
 pytestmark = pytest.mark.process
 

@@ -1,32 +1,24 @@
 """`Durable(..., only=[...])`. test_random_rounds.py kills and deploys real workers of two kinds."""
 
-from __future__ import annotations
-
 import asyncio
-from contextlib import suppress
+from collections.abc import Callable, Coroutine
+from contextlib import AbstractAsyncContextManager, suppress
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from lives import DAY, as_main, engine_of, outsider, process, simulated, slow, waits
+from postgres_node import PostgresNode
 from releases.direct_tables import direct_tables
 from waiting import eventually
 
 from effactor import Do, free_call, free_run_child, free_wait_for_signal, program
+from effactor.durable import Durable
 from effactor.errors import RunCancelled, RunStuck
 from effactor.programs import Again
 from effactor_interpreters.durable.machine.state_machine import Ending
 from effactor_interpreters.durable.sql import children, routing, run_ownership
-from effactor_interpreters.storage.transactions import execute
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Coroutine
-    from contextlib import AbstractAsyncContextManager
-
-    from postgres_node import PostgresNode
-
-    from effactor.durable import Durable
-    from effactor_interpreters.storage.transactions import Transaction
+from effactor_interpreters.storage.transactions import Transaction, execute
 
 SIMULATED = "postgresql://db/shop"
 NO_WORKER = "no worker for render is alive; start one"

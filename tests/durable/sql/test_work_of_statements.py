@@ -6,14 +6,14 @@ A plan of Postgres depends on its statistics, which autovacuum gathers at moment
 So these tests have a server without autovacuum, and gather the statistics at each bad moment.
 """
 
-from __future__ import annotations
-
+from collections.abc import Awaitable, Callable, Iterator
 from contextlib import suppress
 from contextvars import ContextVar
 from functools import partial
 from itertools import pairwise
+from pathlib import Path
 from statistics import median
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 import httpx
 import pytest
@@ -58,16 +58,11 @@ from effactor_interpreters.runtime.outbox.relays import outbox_of
 from effactor_interpreters.runtime.system.actor_system import system_of
 from effactor_interpreters.runtime.system.metrics import _POLLED_GAUGES
 from effactor_interpreters.storage import actor_leases, checkpoints, store
+from effactor_interpreters.storage.database import Database
 from effactor_interpreters.storage.outbox import entries as outbox
 from effactor_interpreters.storage.outbox import timers
 from effactor_interpreters.storage.transactions import Transaction, execute
 from effactor_interpreters.storage.values import Values
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Iterator
-    from pathlib import Path
-
-    from effactor_interpreters.storage.database import Database
 
 MOST_WORK: Final = 600
 """In the units of `database_work`. Each set of rows that grows with the store has 5,000 or more."""

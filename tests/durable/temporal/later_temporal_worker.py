@@ -3,13 +3,12 @@
 Events of one kind need its new format, and each record that it writes has one more field.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os
 import sys
-from typing import TYPE_CHECKING, Any, cast
+from collections.abc import Sequence
+from typing import Any, cast
 from unittest.mock import patch
 
 from temporalio import activity
@@ -31,9 +30,6 @@ from effactor_interpreters.durable.records import formats
 from effactor_interpreters.durable.records.events import to_json
 from effactor_interpreters.durable.step_codec import StepCodec
 from effactor_interpreters.durable.temporal import memo, payloads
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
 
 LATER_FORMAT = formats.FORMAT + 1
 ADDED = "added later"

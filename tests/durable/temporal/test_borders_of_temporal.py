@@ -1,7 +1,5 @@
 """effactor agrees with Temporal about its statuses, its queries and its limits on size."""
 
-from __future__ import annotations
-
 import asyncio
 from base64 import b85encode
 from random import Random

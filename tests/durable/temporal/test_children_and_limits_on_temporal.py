@@ -1,17 +1,18 @@
 """Children and limits where Temporal differs: its tools, its bounds, and a store beside it."""
 
-from __future__ import annotations
-
 import asyncio
 import sqlite3
 from contextlib import closing
 from datetime import timedelta
-from typing import TYPE_CHECKING, Any
+from pathlib import Path
+from typing import Any
 
 import pytest
 from lives import BusyError, Engine, as_main, ticking, waits
+from temporal_node import TemporalNode
 from temporal_servers import connected, replay
 from temporalio.api.workflowservice import v1 as service
+from temporalio.client import WorkflowHandle
 from waiting import until
 
 from effactor import (
@@ -30,7 +31,9 @@ from effactor.durable import Durable
 from effactor.errors import RunCancelled, RunStuck, RunSuspended, StoreFailed
 from effactor.programs import free_cron, free_progress, step_key
 from effactor_interpreters.durable.performing import permits
+from effactor_interpreters.durable.performing.performer import StepOutcome
 from effactor_interpreters.durable.performing.run_steps import (
+    PermitStep,
     ReturnPermit,
     TakePermit,
     exit_signal,
@@ -39,15 +42,6 @@ from effactor_interpreters.durable.performing.run_steps import (
 from effactor_interpreters.durable.temporal import decider, same_store
 from effactor_interpreters.durable.temporal.limits import StoredLimits
 from effactor_interpreters.durable.temporal.workflow_state import SignalItem, WorkflowState
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from temporal_node import TemporalNode
-    from temporalio.client import WorkflowHandle
-
-    from effactor_interpreters.durable.performing.performer import StepOutcome
-    from effactor_interpreters.durable.performing.run_steps import PermitStep
 
 DOOR = Limit("door", 1)
 AT_THE_DOOR = "permit of Limit 'door'"

@@ -1,23 +1,18 @@
 """The advice of the page on Temporal for a backlog, on a worker with two threads."""
 
-from __future__ import annotations
-
 import asyncio
 import time
+from pathlib import Path
 from textwrap import indent
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 import pytest
 from fragments import define, fragment
+from temporal_node import TemporalNode
 
 from effactor import ActorSystem, Timeout, free_thread, program
 from effactor.coordination import Limit
 from effactor.durable import Durable
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from temporal_node import TemporalNode
 
 CALLED: Final[set[int]] = set()
 JOBS: Final = range(30)

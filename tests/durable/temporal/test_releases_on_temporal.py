@@ -1,14 +1,13 @@
 """This release beside a later one on Temporal. The process of the tests is the earlier release."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 from asyncio.subprocess import PIPE
-from contextlib import asynccontextmanager
+from collections.abc import AsyncGenerator
+from contextlib import AbstractContextManager, asynccontextmanager
 from importlib.metadata import version
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 from unittest.mock import patch
 from uuid import uuid4
 
@@ -17,10 +16,12 @@ from durable.temporal import later_temporal_worker
 from durable.temporal.later_temporal_worker import ADDED, LATER_FORMAT, script
 from lives import Engine, ticking
 from run_module import command_for
+from temporal_node import TemporalNode
 from temporal_servers import connected, replay
 from temporalio.client import WorkflowExecutionStatus
 from waiting import eventually, until
 
+from effactor.durable import Durable
 from effactor.errors import RunStuck, RunTooNew
 from effactor_interpreters.durable.records import formats
 from effactor_interpreters.durable.records.formats import START_FORMAT, needs_later_release
@@ -29,16 +30,11 @@ from effactor_interpreters.durable.temporal.connection import TemporalConnection
 from effactor_interpreters.durable.temporal.decider import Decider
 from effactor_interpreters.durable.temporal.history import WorkflowReader
 from effactor_interpreters.durable.temporal.payloads import payload_of
-from effactor_interpreters.durable.temporal.workflow_state import StepItem, WorkflowState
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator
-    from contextlib import AbstractContextManager
-
-    from temporal_node import TemporalNode
-
-    from effactor.durable import Durable
-    from effactor_interpreters.durable.temporal.workflow_state import WorkflowDecision
+from effactor_interpreters.durable.temporal.workflow_state import (
+    StepItem,
+    WorkflowDecision,
+    WorkflowState,
+)
 
 REASON = f"it {needs_later_release(LATER_FORMAT)}"
 INTERVAL = 0.2  # seconds between two looks at a run

@@ -1,24 +1,30 @@
 """Each sentence that SECURITY.md has about Temporal."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import re
 from base64 import b64decode, b64encode
+from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import timedelta
-from typing import TYPE_CHECKING, Any, NoReturn, override
+from pathlib import Path
+from typing import Any, NoReturn, override
 
 import pytest
 from lives import DAY, Engine, as_main, let_fail, slow, ticking, waits
+from temporal_node import TemporalNode
 from temporal_servers import connected
 from temporalio import workflow
 from temporalio.api.common.v1 import Payload
 from temporalio.client import Client
 from temporalio.common import RawValue
-from temporalio.converter import DataConverter, PayloadCodec, WithSerializationContext
+from temporalio.converter import (
+    DataConverter,
+    PayloadCodec,
+    SerializationContext,
+    WithSerializationContext,
+)
 from temporalio.exceptions import ActivityError
 from temporalio.service import RPCError, RPCStatusCode, WorkflowService
 from temporalio.worker import Worker
@@ -34,13 +40,6 @@ from effactor_interpreters.durable.step_codec import StepCodec
 from effactor_interpreters.durable.temporal.payloads import label_of, payload_of
 from effactor_interpreters.durable.temporal.workflow_state import PERMIT, SignalItem
 from effactor_interpreters.storage.values import Values
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-    from pathlib import Path
-
-    from temporal_node import TemporalNode
-    from temporalio.converter import SerializationContext
 
 HIDDEN = "hunter2"
 PAID: list[str] = []

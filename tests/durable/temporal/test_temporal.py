@@ -1,23 +1,22 @@
 """What is special on Temporal: its tools, its limits, and a server that is not there."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import subprocess
 import sys
 import time
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from datetime import timedelta
 from functools import partial
 from operator import attrgetter
 from pathlib import Path
 from random import Random
-from typing import TYPE_CHECKING, Any, override
+from typing import Any, override
 
 import pytest
 from lives import DAY, Book, BusyError, Engine, Read, as_main, process, simulated, slow, ticking
-from temporal_node import new_temporal
+from temporal_node import TemporalNode, new_temporal
 from temporal_servers import connected, replay
 from temporalio import activity
 from temporalio.client import Client, WorkflowExecutionStatus
@@ -57,12 +56,6 @@ from effactor_interpreters.durable.temporal.workflow_state import (
     WorkflowState,
 )
 from orders import Order
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
-
-    from temporal_node import TemporalNode
-
 
 ORDERS = Path(__file__).parents[3] / "docs/examples/checkout/orders.jsonl"
 

@@ -1,12 +1,9 @@
 """Real workers are killed under children, limits, reminders, bugs and repairs."""
 
-from __future__ import annotations
-
 import asyncio
 from asyncio.subprocess import PIPE, Process
 from contextlib import suppress
 from itertools import accumulate
-from typing import TYPE_CHECKING
 from uuid import uuid4
 
 import pytest
@@ -14,16 +11,14 @@ from durable import temporal_worker
 from durable.temporal_worker import REMINDERS, ROOM, VISITS, remind, rounds, short_timeouts
 from effort import scaled
 from lives import Read, ticking
+from postgres_node import PostgresNode
 from run_module import command_for
+from temporal_node import TemporalNode
 from temporal_servers import replay
 from waiting import until
 
 from effactor import ActorSystem
 from effactor.durable import Durable
-
-if TYPE_CHECKING:
-    from postgres_node import PostgresNode
-    from temporal_node import TemporalNode
 
 pytestmark = pytest.mark.campaign
 

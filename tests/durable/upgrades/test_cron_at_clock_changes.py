@@ -1,7 +1,5 @@
 """A run that has slept by cronsim's rules for a change of the clock still replays."""
 
-from __future__ import annotations
-
 import asyncio
 from datetime import datetime
 

@@ -1,25 +1,30 @@
 """A run whose code had a mistake that is refused today has a way to finish."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Any
+from collections.abc import Iterator
+from typing import Any
 from unittest import mock
 
 import pytest
 from lives import SUSPENDED, life, simulated
 from provoked import without_source_check
 
-from effactor import Actor, Do, actormethod, fail, free_call, free_sleep, program, pure, recurs
+from effactor import (
+    Actor,
+    Do,
+    Program,
+    actormethod,
+    fail,
+    free_call,
+    free_sleep,
+    program,
+    pure,
+    recurs,
+)
 from effactor.actors._methods import MethodMessage
 from effactor.errors import RunStuck
 from effactor.programs import free_patched
 from effactor.programs._used_iterators import IteratorUse
 from effactor.streams import stream_of
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from effactor import Program
 
 
 def with_forgotten_step(charges: list[int]) -> Program[str]:

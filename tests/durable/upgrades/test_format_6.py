@@ -3,26 +3,21 @@
 Both run in real processes. The oracle is the earlier code itself, which ends the same runs.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import subprocess
 import sys
 from collections import defaultdict
+from collections.abc import AsyncGenerator, Awaitable, Callable
 from contextlib import AsyncExitStack, asynccontextmanager
 from pathlib import Path
 from subprocess import PIPE
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 import pytest
+from postgres_node import PostgresNode
 from releases.versions import FORMAT_6, ROOT, code_of, environment_for
 from waiting import eventually
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator, Awaitable, Callable
-
-    from postgres_node import PostgresNode
 
 pytestmark = pytest.mark.process
 

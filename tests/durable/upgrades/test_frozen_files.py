@@ -1,18 +1,13 @@
 """A migration or a stored sample never changes once it is on main. No git tag is involved."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 import sys
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 from releases.frozen import JOURNALS, LIST, MIGRATIONS, FrozenFiles
 from releases.versions import FORMAT_6, FORMAT_7, OLDEST, ROOT, code_of
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 FIRST_MIGRATION = f"{MIGRATIONS}/0001_initial.sql"
 

@@ -1,12 +1,12 @@
 """A real process of commit 0cfd336ad meets runs that use `free_inbox`, and their messages."""
 
-from __future__ import annotations
-
 import asyncio
 import sys
+from collections.abc import AsyncGenerator, Awaitable, Callable
 from contextlib import asynccontextmanager
+from pathlib import Path
 from subprocess import PIPE
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 import pytest
 from durable.engines.test_inboxes import (
@@ -20,19 +20,13 @@ from durable.engines.test_inboxes import (
 from format_6 import starting_in_format_6
 from lives import SERVICE, Engine, ticking
 from releases.versions import FORMAT_6, code_of, environment_for
+from temporal_node import TemporalNode
 from temporal_servers import connected, replay, replay_histories
 from waiting import eventually, until
 
+from effactor import ActorRef
+from effactor.durable import Durable
 from effactor_interpreters.durable.records.inbox_messages import StoredMessage
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator, Awaitable, Callable
-    from pathlib import Path
-
-    from temporal_node import TemporalNode
-
-    from effactor import ActorRef
-    from effactor.durable import Durable
 
 pytestmark = pytest.mark.process
 

@@ -4,8 +4,6 @@ If this fails, a change would break running workflows of users: undo it, or read
 Never write a frozen file again.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import sqlite3

@@ -1,13 +1,12 @@
 """A step that is open during an upgrade keeps its keys, or is stuck and named by `check`."""
 
-from __future__ import annotations
-
 import asyncio
 import sys
+from collections.abc import Callable, Iterator
 from contextlib import nullcontext
 from dataclasses import dataclass, field, make_dataclass
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from durable.every_engine import on_engines
@@ -15,15 +14,10 @@ from format_6 import starting_in_format_6
 from lives import DAY, BusyError, Engine, simulated, ticking
 from waiting import until
 
-from effactor import Actor, ActorRef, Do, free_ask, free_call, program, spaced, virtual
+from effactor import Actor, ActorRef, Do, Program, free_ask, free_call, program, spaced, virtual
 from effactor._internal.quoting import showing_text
 from effactor.errors import RunStuck
 from effactor.programs import checkpoint, step_key
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-
-    from effactor import Program
 
 
 @dataclass

@@ -4,8 +4,6 @@ For the rehearsal, the next release is built from today's code: with the mistake
 must notice, and without them. The correct one is also rolled out, rolled back and rolled out again.
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
 import shutil
@@ -13,12 +11,13 @@ from collections.abc import AsyncGenerator
 from contextlib import AsyncExitStack, asynccontextmanager
 from pathlib import Path
 from subprocess import PIPE
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
 import pytest
 from durable.upgrades import upgraded_shop
 from durable.upgrades.upgraded_shop import durable_of, order
 from lives import waits
+from postgres_node import PostgresNode
 from releases.cross_release import (
     TOO_NEW,
     complaints_in,
@@ -32,9 +31,6 @@ from waiting import eventually
 from effactor import ActorSystem
 from effactor.errors import RunTooNew
 from effactor_interpreters.durable.records.formats import FORMAT
-
-if TYPE_CHECKING:
-    from postgres_node import PostgresNode
 
 pytestmark = pytest.mark.process
 

@@ -4,8 +4,6 @@ If a test of frozen samples fails, undo the change, or read the old form too. If
 a kind of record, use it in `released_features.py`, and run `write_journal.py`.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import sqlite3
@@ -13,10 +11,11 @@ import subprocess
 import sys
 from contextlib import closing
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 from unittest.mock import Mock
 
 import pytest
+from postgres_node import PostgresNode
 from releases.frozen import NEWEST
 from releases.layouts import UNUSED_COLUMN, postgres_layout, sqlite_layout
 from releases.released_features import (
@@ -39,6 +38,7 @@ from releases.stored_names import (
     found_on_temporal,
 )
 from releases.versions import FORMAT_6, FORMAT_7, OLDEST, code_of, environment_for
+from temporal_node import TemporalNode
 from temporal_servers import replay_histories
 
 from effactor import ActorSystem, SendOptions, free_ask, virtual
@@ -46,10 +46,6 @@ from effactor.errors import EffactorError
 from effactor_interpreters.durable.interpreter import observe
 from effactor_interpreters.durable.machine.state_machine import Machine
 from effactor_interpreters.durable.step_codec import StepCodec
-
-if TYPE_CHECKING:
-    from postgres_node import PostgresNode
-    from temporal_node import TemporalNode
 
 THIS_RELEASE: Final = JOURNALS / NEWEST
 NOT_IN_JOURNALS: Final[dict[str, set[str]]] = {

@@ -2,13 +2,11 @@
 
 # ruff: noqa: S608 - its own SQL
 
-from __future__ import annotations
-
 import asyncio
 import json
 from functools import partial
 from importlib.metadata import version
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 from unittest.mock import patch
 
 import pytest
@@ -18,6 +16,7 @@ from lives import Engine, as_main, engine_of, outsider, process, simulated
 from waiting import eventually
 
 from effactor import Do, free_call, free_wait_for_signal, program
+from effactor.durable import Durable
 from effactor.errors import RunCancelled, RunStuck, RunTooNew
 from effactor.programs import Again, free_progress, free_run_child
 from effactor_interpreters.durable.records import formats
@@ -26,9 +25,6 @@ from effactor_interpreters.durable.records.formats import FIRST_FORMAT, FORMAT, 
 from effactor_interpreters.durable.records.programs import format_in_call
 from effactor_interpreters.storage.records import record_from
 from effactor_interpreters.storage.transactions import execute
-
-if TYPE_CHECKING:
-    from effactor.durable import Durable
 
 NEXT: Final = FORMAT + 1
 REASON: Final = f"has format {NEXT}, and effactor {version('effactor')} reads"

@@ -1,14 +1,13 @@
 """A stored run continues if it has passed a step the text of an error with the values in it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import nullcontext
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from durable.every_engine import on_engines
+from lives import Engine
 
 from effactor import (
     ActorRef,
@@ -22,9 +21,6 @@ from effactor import (
 )
 from effactor._internal.quoting import showing_text
 from effactor.errors import RunStuck
-
-if TYPE_CHECKING:
-    from lives import Engine
 
 SKUS = ["lamp", "desk", "chair", "shelf", "rug", "sofa"]
 

@@ -1,11 +1,10 @@
 """A stored value with a tag that this release does not know is reported as a later release's."""
 
-from __future__ import annotations
-
 import json
+from collections.abc import Generator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 from unittest.mock import patch
 
 import pytest
@@ -17,9 +16,6 @@ from effactor import Do, Program, free_call, free_wait_for_signal, program, pure
 from effactor.errors import RunStuck, Undecodable
 from effactor_interpreters.storage.values import Values, is_too_new
 from effactor_interpreters.storage.values.forms import FORMS_BY_KEY
-
-if TYPE_CHECKING:
-    from collections.abc import Generator
 
 LATER: Final = "a later release of effactor has written it, with the tag"
 on_each_engine = on_engines("simulated", "temporal")

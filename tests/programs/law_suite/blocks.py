@@ -3,8 +3,7 @@
 They are defined at module level, so that programs with them can be pickled.
 """
 
-from __future__ import annotations
-
+from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
 from programs.law_suite.effects import Wrong
@@ -13,8 +12,6 @@ from effactor import Do, program
 from effactor.errors import Failed
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
     from programs.law_suite.functions import AnyProgram
 
 

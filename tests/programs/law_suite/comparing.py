@@ -1,7 +1,5 @@
 """Turn outcomes of programs into values that `==` compares by what they hold."""
 
-from __future__ import annotations
-
 from dataclasses import fields, is_dataclass
 from typing import Any
 

@@ -5,19 +5,12 @@ results depend on the state, and one of them can fail. So a wrong order or a rep
 the result of the program.
 """
 
-from __future__ import annotations
-
+from collections.abc import Callable
 from contextvars import ContextVar
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import Any
 
 from effactor import Effect, Program, fail, handle, on, perform, pure
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-A = TypeVar("A")
-E = TypeVar("E")
 
 
 @dataclass(frozen=True)
@@ -90,7 +83,7 @@ class Ledger:
         self.entries: list[Add | Take] = []
         self.balances: dict[tuple[int, ...], int] = {}
 
-    def handling(self, program: Program[A, E, Any]) -> Program[A, Any]:
+    def handling[A, E](self, program: Program[A, E, Any]) -> Program[A, Any]:
         """Install the handlers of `Add` and `Take` around a program.
 
         Args:
@@ -110,7 +103,7 @@ class Ledger:
 
         return pure(None).bind(begin)
 
-    def _with_handlers(self, program: Program[A, E, Any]) -> Program[A, Any]:
+    def _with_handlers[A, E](self, program: Program[A, E, Any]) -> Program[A, Any]:
         around: Callable[[Any], Program[A, Any]] = handle(on(Add)(self._add), on(Take)(self._take))
         return around(program)
 
@@ -147,7 +140,7 @@ class Elsewhere:
         return perform(replace(effect, account=(self.number, *effect.account)))
 
 
-def elsewhere(number: int, program: Program[A, E, Any]) -> Program[A, E, Any]:
+def elsewhere[A, E](number: int, program: Program[A, E, Any]) -> Program[A, E, Any]:
     """Let a program act on accounts of its own.
 
     Args:

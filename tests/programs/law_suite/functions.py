@@ -4,23 +4,17 @@ The result, failure, defect or effect of each function contains its argument. So
 argument, or an additional call, changes what the program does.
 """
 
-from __future__ import annotations
-
+from collections.abc import Callable
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Never, TypeAlias
+from typing import Any, Never, TypeAlias
 
 from programs.law_suite.effects import Add, Broken, Take, Wrong
 
 from effactor import Died, FailedWith, Interrupted, Program, Succeeded, fail, perform, pure
 from effactor.errors import CleanupFailed
-from effactor.programs import Exit
+from effactor.programs import Exit, Fiber
 
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor.programs import Fiber
-
-AnyProgram: TypeAlias = Program[Any, Any, Any]
+AnyProgram: TypeAlias = Program[Any, Any, Any]  # noqa: UP040
 
 
 @dataclass(frozen=True)

@@ -10,9 +10,8 @@ what runs at once acts on accounts of its own, and who wins a race is certain. A
 ends within an hour of its interpreter's time, and leaves no fork behind.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Any, Final, TypeAlias
+from collections.abc import Callable, Sequence
+from typing import Any, Final
 
 from hypothesis import strategies as st
 from programs.law_suite.blocks import binding, catching, finishing, in_turn, recovering
@@ -33,6 +32,7 @@ from programs.law_suite.functions import (
 from programs.law_suite.waiting import HOUR, later, stuck
 
 from effactor import (
+    Program,
     bracket,
     catch,
     fail,
@@ -49,12 +49,7 @@ from effactor import (
 )
 from effactor.programs import acquire_release, never
 
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-
-    from effactor import Program
-
-Make: TypeAlias = "Callable[[Recipe], AnyProgram]"
+type Make = Callable[[Recipe], AnyProgram]
 
 _DEPTH: Final = 7  # of nested nodes; `retry` may double the work at each level
 _FEWEST: Final = 16  # choices: Hypothesis draws twice as many on average

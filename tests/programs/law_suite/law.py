@@ -1,26 +1,23 @@
 """`Law`: a property of programs that every interpreter must have, checked with random programs."""
 
-from __future__ import annotations
-
-import inspect
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from hypothesis import HealthCheck, Phase, given, settings
 from hypothesis import strategies as st
 from programs.law_suite.effects import Wrong
+from programs.law_suite.functions import AnyProgram
 from programs.law_suite.generating import functions, handlers, programs, steps
 from programs.law_suite.observing import assert_equivalent, interpreted
 
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
+from effactor._internal.lazy_annotations import signature
+from effactor.programs import Exit
 
-    from programs.law_suite.functions import AnyProgram
+if TYPE_CHECKING:
     from programs.law_suite.interpreter import Interpreter
 
-    from effactor.programs import Exit
-
-    Strategies: TypeAlias = Mapping[str, st.SearchStrategy[Any]]
+    Strategies: TypeAlias = Mapping[str, st.SearchStrategy[Any]]  # noqa: UP040
 
 NAMES: Final = {
     "p": "a program; q and r are others",
@@ -130,7 +127,7 @@ def law(
     """
 
     def state(check: Callable[..., None]) -> Statement:
-        _, *needs = inspect.signature(check).parameters
+        _, *needs = signature(check).parameters
         name = check.__name__.replace("_", " ")
         return Statement(group, name, text, check, tuple(needs), needs_time)
 

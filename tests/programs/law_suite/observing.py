@@ -1,21 +1,17 @@
 """`observe` and `assert_equivalent`: run programs, and compare their exits and effects."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 from programs.law_suite.comparing import comparable
 from programs.law_suite.effects import Add, Ledger, Take
 
-from effactor import Died, FailedWith, Interrupted, Succeeded
+from effactor import Died, FailedWith, Interrupted, Program, Succeeded
 from effactor.programs import Exit
 from effactor.programs._structure import require_program
 
 if TYPE_CHECKING:
     from programs.law_suite.interpreter import Interpreter
-
-    from effactor import Program
 
 
 @dataclass(frozen=True, eq=False)

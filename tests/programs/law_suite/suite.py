@@ -1,7 +1,5 @@
 """`program_laws`: all laws, for one interpreter."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any
 
 from hypothesis import strategies as st
@@ -19,10 +17,11 @@ from programs.law_suite.laws import (
 )
 from programs.law_suite.laws import interpreter as of_interpreters
 
+from effactor import Program
+
 if TYPE_CHECKING:
     from programs.law_suite.interpreter import Interpreter
 
-    from effactor import Program
 
 _MODULES = (
     of_interpreters,

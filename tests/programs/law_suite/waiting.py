@@ -1,7 +1,5 @@
 """Programs that wait without a clock: until others had their turn, or for ever."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from effactor import gather, pure

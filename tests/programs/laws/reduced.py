@@ -4,26 +4,22 @@ It reads the mutants as JSON. It writes a line about none, and one about each: t
 not hold, or null. All is imported once: a mutant is a fork whose functions get other code.
 """
 
-from __future__ import annotations
-
 import gc
 import json
 import logging
 import multiprocessing
 import sys
+from collections.abc import Iterator, Sequence
 from importlib import import_module
+from multiprocessing.connection import Connection
 from pathlib import Path
 from types import CodeType, FunctionType
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from by_hand import stepping
 from hypothesis import Phase, settings
 from programs.law_suite.law import Law
 from programs.law_suite.suite import program_laws
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
-    from multiprocessing.connection import Connection
 
 EXAMPLES: Final = (4, 16)  # most mutants are noticed in the first round
 MUTANT_TIMEOUT: Final = 120  # seconds: a mutant may wait forever

@@ -1,7 +1,5 @@
 """The law suite itself: its random programs, its observations and its reports."""
 
-from __future__ import annotations
-
 from collections import Counter
 from typing import Any
 

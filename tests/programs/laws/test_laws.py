@@ -1,9 +1,7 @@
 """Every law of programs holds for every interpreter that ships."""
 
-from __future__ import annotations
-
 from itertools import count
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from by_hand import stepping, virtual
@@ -16,9 +14,10 @@ from programs.law_suite.interpreter import Interpreter
 from programs.law_suite.law import Law
 from programs.law_suite.observing import observe as behavior_of
 from programs.law_suite.suite import program_laws
-from worlds import ONE_OF_EACH
+from worlds import ONE_OF_EACH, World
 
 from effactor import (
+    ActorSystem,
     Do,
     Program,
     free_call,
@@ -34,11 +33,6 @@ from effactor.interpreters import simulate
 from effactor.programs import Exit
 from effactor_interpreters.durable.interpreter import observe
 from effactor_interpreters.fibers.outcomes import WorkflowRefused
-
-if TYPE_CHECKING:
-    from worlds import World
-
-    from effactor import ActorSystem
 
 
 def within(world: World) -> Interpreter:

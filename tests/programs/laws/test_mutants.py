@@ -3,15 +3,13 @@
 A mutant is one change to the packages, made in a process of its own where the laws run.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess
 import sys
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TypeAlias, cast
+from typing import cast
 
 import pytest
 
@@ -273,7 +271,7 @@ MUTANTS = [
 ]
 
 
-Noticed: TypeAlias = "dict[Mutant | None, tuple[str | None, str]]"
+type Noticed = dict[Mutant | None, tuple[str | None, str]]
 
 
 @pytest.fixture(scope="module")

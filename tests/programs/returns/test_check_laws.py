@@ -1,17 +1,13 @@
 """`check_laws` runs the definitions of `returns`, and notices a broken law."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Any
+from collections.abc import Callable
+from typing import Any
 
 import pytest
 from hypothesis import strategies as st
 
 from effactor import Actor, Program, fail, free_ask, free_call, pure
 from effactor.testing import check_laws
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 AnyProgram = Program[Any, Any, Any]
 

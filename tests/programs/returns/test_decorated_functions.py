@@ -1,12 +1,11 @@
 """`free_call` returns the container of a function with a decorator of `returns`."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
+from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 import pytest
 from every_interpreter import Interpreter, dry, durable, in_every_interpreter, live, simulation
@@ -16,17 +15,11 @@ from returns.io import IO, IOFailure, IOResult, IOSuccess, impure, impure_safe
 from returns.maybe import Maybe, Nothing, Some, maybe
 from returns.result import Result, ResultE, Success, safe
 
-from effactor import free_call, free_sleep, from_result, zip_
+from effactor import Program, free_call, free_sleep, from_result, zip_
 from effactor.errors import MissingAnswer
-from effactor.interpreters import dry_run, explore, simulate
+from effactor.interpreters import Simulation, dry_run, explore, simulate
 from effactor.programs import from_io_result
 from effactor.topics import Codec
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor import Program
-    from effactor.interpreters import Simulation
 
 
 @dataclass

@@ -1,11 +1,10 @@
 """`returns` takes programs for containers of its own, and they stay the values they were."""
 
-from __future__ import annotations
-
 import gc
 import pickle
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from returns import converters, iterables, methods, pipeline, pointfree
@@ -16,6 +15,7 @@ from returns.result import Failure, Result, Success
 from effactor import (
     Actor,
     ActorRef,
+    ActorSystem,
     Do,
     Effect,
     Message,
@@ -32,11 +32,6 @@ from effactor import (
     traverse,
 )
 from effactor.errors import AskFailed
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-
-    from effactor import ActorSystem
 
 # Without the plugin of `returns`, type checkers take what these make of programs for
 # nothing at all, and the lines after them for unreachable.

@@ -5,12 +5,10 @@ lets them run in the simulator, over an actor with a state, and compares how the
 what the actor and the effects were asked, in order, and the state that is left.
 """
 
-from __future__ import annotations
-
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, TypeAlias, TypeVar
+from typing import Any, TypeVar
 
 import pytest
 from effort import scaled
@@ -41,15 +39,10 @@ from effactor import (
     pure,
 )
 from effactor.errors import Failed
-from effactor.interpreters import simulate
+from effactor.interpreters import Simulation, simulate
+from effactor.programs import Exit
 
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from effactor.interpreters import Simulation
-    from effactor.programs import Exit
-
-AnyProgram: TypeAlias = Program[Any, Any, Any]
+type AnyProgram = Program[Any, Any, Any]
 EXAMPLES = scaled(5)
 
 

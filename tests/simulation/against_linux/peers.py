@@ -8,8 +8,6 @@ As a program, this reads steps from its input and prints what it observes. It im
 standard library, so that a process starts quickly.
 """
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import json
@@ -18,11 +16,9 @@ import socket
 import struct
 import sys
 import threading
+from collections.abc import Callable, Coroutine, Generator
 from contextlib import closing, contextmanager, suppress
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Coroutine, Generator
+from typing import Any, Final, NamedTuple
 
 PORTS: Final = {"ann": 21_001, "ann's echo": 21_002, "bob": 21_003, "bob's echo": 21_004}
 SIZE: Final = 2

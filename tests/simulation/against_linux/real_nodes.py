@@ -17,8 +17,6 @@ docs/simulation/clusters.md state. These are all that the comparison excuses:
   those bytes. If the kernel shows that either has happened, the history ends before the healing.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import select
@@ -27,18 +25,15 @@ import socket
 import subprocess
 import sys
 import time
-from contextlib import ExitStack, closing, nullcontext, suppress
+from contextlib import AbstractContextManager, ExitStack, closing, nullcontext, suppress
 from pathlib import Path
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from replicas.namespaces import Direction, Link, Namespace
 from simulation.against_linux import peers
 from simulation.against_linux.peers import Observation, Step
 from simulation.against_linux.scripts import FAULTS, NODES, History, Script
 from waiting import TIMEOUT
-
-if TYPE_CHECKING:
-    from contextlib import AbstractContextManager
 
 _BETWEEN_LOOKS: Final = 0.002  # seconds
 # The states in /proc/net/tcp, from the kernel's include/net/tcp_states.h.

@@ -1,7 +1,5 @@
 """Scripts for two nodes: what each does, and which faults happen in between."""
 
-from __future__ import annotations
-
 from random import Random
 from typing import Final, NamedTuple
 

@@ -1,19 +1,15 @@
 """Run a script in the simulator, with an actor for each node."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Callable
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 from simulation.against_linux.peers import STYLES, Observation, Peer, Step
 from simulation.against_linux.scripts import NODES, OTHER, History, Script
 
 from effactor import Actor, ActorRef
 from effactor.interpreters import Simulation, simulate
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 _HOSTS: Final = dict.fromkeys(NODES, "127.0.0.1")
 _UNTIL_QUIET: Final = 1.0  # seconds; a whole script stays below the 127 seconds of a connect

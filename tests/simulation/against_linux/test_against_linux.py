@@ -3,8 +3,6 @@
 `real_nodes` lists the stated limits of the simulator, which are all that is excused.
 """
 
-from __future__ import annotations
-
 import sys
 from typing import Final
 

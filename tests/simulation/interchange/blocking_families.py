@@ -3,22 +3,15 @@
 They are smaller than those of `families`: each call of a thread has events without an entry.
 """
 
-from __future__ import annotations
-
+from collections.abc import Callable
 from random import Random
-from typing import TYPE_CHECKING, Final, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 
 from simulation.interchange import blocking_steps as b
 from simulation.interchange import steps as s
 
 from effactor import Directive
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor.actors._ref import HowToStop
-
-T = TypeVar("T")
+from effactor.actors._ref import HowToStop
 
 MORE_THAN_A_POOL: Final = 33
 """The default pool of Python has at most 32 threads, on any machine."""
@@ -32,7 +25,7 @@ class Draw:
         self._random = Random(seed)
         self._left = 0  # steps that the present client may still cause in handlers
 
-    def one_of(self, *values: T) -> T:
+    def one_of[T](self, *values: T) -> T:
         return self._random.choice(values)
 
     def actor(self) -> str:

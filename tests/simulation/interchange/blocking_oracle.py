@@ -5,29 +5,22 @@ a run that has not ended soon is accepted if the simulator reports a deadlock af
 Otherwise it gets all the time that a test may take.
 """
 
-from __future__ import annotations
-
 import asyncio
 import threading
+from collections.abc import Callable
 from concurrent.futures import Future, wait
 from functools import partial
 from random import Random
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 import pytest
-from simulation.interchange.blocking_steps import HANGS, WRONG_THREAD
+from simulation.interchange.blocking_steps import HANGS, WRONG_THREAD, BlockingScenario
 from simulation.interchange.oracle import Goal, assert_reached, in_the_same_logs, search_for
 from waiting import TIMEOUT
 
 from effactor import Deadlock
 from effactor_interpreters.simulation.choices.conditions import Conditions
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from simulation.interchange.blocking_steps import BlockingScenario
-
-    from effactor_interpreters.simulation.scenario.simulation import Simulation
+from effactor_interpreters.simulation.scenario.simulation import Simulation
 
 _PAUSES: Final = (0, 0, 0.0001, 0.001)
 """Seconds before a live step. Without them, the threads would nearly always take the same order."""

@@ -9,15 +9,14 @@ No outcome depends on a timeout: a scenario ends by joining its clients, and by 
 without a limit.
 """
 
-from __future__ import annotations
-
 import asyncio
 import threading
 import time
+from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial
 from itertools import count
-from typing import TYPE_CHECKING, Any, Final, Literal, override
+from typing import Any, Final, Literal, override
 
 from simulation.interchange.steps import (
     AsyncJob,
@@ -43,9 +42,6 @@ from effactor import (
     handler,
     pool,
 )
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 Dispatcher = Literal["thread", "small"]
 """The dispatcher `small` has one thread, so its actors hang if one of them waits for another."""

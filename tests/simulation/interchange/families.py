@@ -4,11 +4,10 @@ Rejected: strategies of Hypothesis. To draw and to print these nested values too
 check them, and `smaller` shrinks them better.
 """
 
-from __future__ import annotations
-
+from collections.abc import Callable, Iterator
 from dataclasses import MISSING, fields, is_dataclass, replace
 from random import Random
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar, get_args
+from typing import Any, Final, NamedTuple, get_args
 
 import pytest
 from ordinary_classes import ERRORS, RECORDS
@@ -17,11 +16,6 @@ from simulation.interchange import steps as s
 from effactor import Directive
 from effactor.actors import Overflow
 from effactor_interpreters.runtime.state.system import MAX_DEPTH
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-
-T = TypeVar("T")
 
 _MOST_STEPS: Final = 10
 """Of one scenario, with those in branches and in the handlers of messages."""
@@ -39,7 +33,7 @@ class Draw:
         self.has_chain = False
         self._loops = 0  # around the step that is being drawn
 
-    def one_of(self, *values: T) -> T:
+    def one_of[T](self, *values: T) -> T:
         return self._random.choice(values)
 
     def flag(self) -> bool:
@@ -411,14 +405,14 @@ def _inner_steps(step: s.Step) -> Iterator[s.Steps]:
             yield getattr(step, name)
 
 
-def shrunk(scenario: T, fails: Callable[[T], bool]) -> T:
+def shrunk[T](scenario: T, fails: Callable[[T], bool]) -> T:
     """Simplify a scenario for as long as it fails."""
     while (simpler := next(filter(fails, smaller(scenario)), None)) is not None:
         scenario = simpler
     return scenario
 
 
-def check_with_shrinking(check: Callable[[T], object], scenario: T) -> None:
+def check_with_shrinking[T](check: Callable[[T], object], scenario: T) -> None:
     """Raise the error of the smallest scenario that has failed. Threads may not repeat it."""
     errors: list[AssertionError] = []
 

@@ -4,8 +4,6 @@ The simulator gets a scenario without any delay. The live runtime gets the same 
 of arbitrary lengths, whose sum stays below `MAX_DELAY`.
 """
 
-from __future__ import annotations
-
 import asyncio
 from dataclasses import dataclass
 from random import Random

@@ -6,14 +6,13 @@ outcome of a step, and each begin of a handler or hook. So two runs with equal h
 results and equal logs of actors, also for code that shares variables.
 """
 
-from __future__ import annotations
-
 import asyncio
 import threading
 import time
+from collections.abc import AsyncIterator, Callable
 from dataclasses import dataclass
 from functools import cache, partial
-from typing import TYPE_CHECKING, Any, ClassVar, Final, Literal, override
+from typing import Any, ClassVar, Final, Literal, override
 
 from ordinary_classes import ERRORS, record_class
 from simulation.interchange.surroundings import PacedThread
@@ -52,17 +51,12 @@ from effactor import (
     virtual,
     zip_,
 )
-from effactor.actors import stash, unstash_all
+from effactor.actors import Next, Overflow, ShutdownMode, stash, unstash_all
+from effactor.actors._ref import HowToStop
 from effactor.coordination import Queue, Semaphore
 from effactor.programs import Died, Exit, FailedWith, Succeeded, first_success
 from effactor.streams import replies, stream_of
 from effactor.topics import free_publish, free_subscribe, topic
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Callable
-
-    from effactor.actors import Next, Overflow, ShutdownMode
-    from effactor.actors._ref import HowToStop
 
 Style = Literal["def", "async", "program"]
 AnyProgram = Program[Any, Any]

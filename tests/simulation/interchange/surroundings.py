@@ -3,21 +3,17 @@
 Both are drawn from a seed, so that a live history can be repeated and shrunk.
 """
 
-from __future__ import annotations
-
 import asyncio
 import threading
+from collections.abc import Callable
 from concurrent.futures import Executor, Future
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, override
+from random import Random
+from typing import Any, Final, override
 
 from effactor import Actor, ActorRef, ActorSystem, MemoryMailbox
 from effactor.errors import ActorStopped
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from random import Random
 
 _BURST_SIZES: Final = (1, 126, 127, 128, 129, 253, 254, 255, 255, 256)
 """Most of them leave a count of tells just below a number at which the runtime acts."""

@@ -1,11 +1,10 @@
 """What production does, the simulator tries; and it lets no message overtake an earlier one."""
 
-from __future__ import annotations
-
 import logging
+from collections.abc import Iterator
 from functools import partial
 from random import Random
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 import pytest
 from effort import seeds
@@ -34,9 +33,6 @@ from simulation.interchange.steps import (
 
 from effactor.interpreters import simulate
 from effactor_interpreters.simulation.choices.conditions import Conditions
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
 
 pytestmark = pytest.mark.search
 

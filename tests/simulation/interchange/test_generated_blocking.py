@@ -1,9 +1,8 @@
 """What blocking actors and plain threads do in production, the simulator tries."""
 
-from __future__ import annotations
-
 import logging
-from typing import TYPE_CHECKING, Final
+from collections.abc import Iterator
+from typing import Final
 
 import pytest
 from effort import seeds
@@ -29,9 +28,6 @@ from simulation.interchange.families import check_with_shrinking
 from simulation.interchange.oracle import assert_reached, in_the_same_logs
 from simulation.interchange.steps import Ask, Raise, Step, Stop, Tell, Work
 from thread_runs import PATHS, force_runs
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
 
 pytestmark = pytest.mark.search
 

@@ -4,14 +4,13 @@ A durable run has too many steps to try all orders, so these scenarios compare o
 that the clients get, and search random orders for them.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections import defaultdict
+from collections.abc import Sequence
 from dataclasses import dataclass
 from random import Random
-from typing import TYPE_CHECKING, Any, Final, Literal
+from typing import Any, Final, Literal
 
 import pytest
 from effort import seeds
@@ -20,13 +19,9 @@ from waiting import until
 from effactor import ActorSystem, Do, free_call, free_run_child, free_wait_for_signal, program
 from effactor.durable import Durable
 from effactor_interpreters.simulation.choices.conditions import Conditions
+from effactor_interpreters.simulation.events.events import SimulatedEvent
 from effactor_interpreters.simulation.sandbox.guard import guarded
 from effactor_interpreters.simulation.scenario.run import MAX_STEPS, Setup
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from effactor_interpreters.simulation.events.events import SimulatedEvent
 
 Request = Literal["start", "start as child", "signal", "look"]
 

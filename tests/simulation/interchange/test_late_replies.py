@@ -1,8 +1,6 @@
 """What production does with late replies, the simulator finds, or it claims no complete search."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 import pytest
 from effort import seeds
@@ -10,9 +8,7 @@ from simulation.interchange.late_replies import MAX_DELAY, scenario_with_timers
 from simulation.interchange.oracle import live_history
 
 from effactor.interpreters import explore
-
-if TYPE_CHECKING:
-    from effactor_interpreters.simulation.choices.conditions import TaskOrder
+from effactor_interpreters.simulation.choices.conditions import TaskOrder
 
 pytestmark = pytest.mark.search
 

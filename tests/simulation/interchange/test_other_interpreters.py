@@ -1,10 +1,8 @@
 """A program whose result depends on no order has the live result in each other interpreter."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from random import Random
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 import pytest
 from effort import seeds
@@ -29,12 +27,9 @@ from effactor import (
 )
 from effactor.actors import Ask, Tell
 from effactor.durable import Durable
-from effactor.interpreters import dry_run, simulate, step
+from effactor.interpreters import Request, dry_run, simulate, step
 from effactor.programs import Sleep, never
 from effactor_interpreters.fibers.synchronous import answer_of
-
-if TYPE_CHECKING:
-    from effactor.interpreters import Request
 
 AnyProgram = Program[Any, Any]
 

@@ -1,24 +1,19 @@
 """Scenarios that poll or retry are a `Livelock` in the simulator only if they never end live."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 import time
 from dataclasses import dataclass
 from functools import partial
 from random import Random
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 import pytest
 from effort import SEED, scaled
 
 from effactor import Actor, ActorRef, ActorSystem, Do, free_ask, free_sleep, gather, program
 from effactor.errors import AskFailed, Livelock
-from effactor.interpreters import explore, simulate
-
-if TYPE_CHECKING:
-    from effactor.interpreters import Simulation
+from effactor.interpreters import Simulation, explore, simulate
 
 MAX_STEPS: Final = 1000
 NAP: Final = 0.002

@@ -1,9 +1,8 @@
 """The generated scenarios reach each shortcut of a live run, and the simulator has their orders."""
 
-from __future__ import annotations
-
+import asyncio
 from collections import Counter
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from simulation.interchange.families import check_with_shrinking, scenario_of
@@ -11,11 +10,7 @@ from simulation.interchange.test_generated import CONDITIONS, assert_live_histor
 
 from effactor_interpreters.runtime.handling import task_calls
 from effactor_interpreters.runtime.state.runs import ProgramRun
-
-if TYPE_CHECKING:
-    import asyncio
-
-    from effactor_interpreters.runtime.state.system import System
+from effactor_interpreters.runtime.state.system import System
 
 pytestmark = pytest.mark.search
 

@@ -5,8 +5,6 @@
 explores each of the scenarios named (all, if none is) under that many schedules, on all cores.
 """
 
-from __future__ import annotations
-
 import logging
 import sys
 import time

@@ -1,7 +1,5 @@
 """Scenarios about what actors do with their context: timers, stashes, orchestration."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import suppress
 from dataclasses import dataclass

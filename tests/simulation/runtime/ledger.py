@@ -4,8 +4,7 @@ Actors and senders of the scenarios write it; what can be judged at once is judg
 the rest by `invariants` when all is over.
 """
 
-from __future__ import annotations
-
+from collections.abc import Callable, Generator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Final, Literal
@@ -16,8 +15,6 @@ from effactor.actors import CancellationToken
 from effactor.errors import Violation
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Generator
-
     from simulation.runtime.messages import Job
 
 Pending: Final[Any] = "pending"

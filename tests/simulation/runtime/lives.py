@@ -1,7 +1,5 @@
 """Scenarios about the lives of actors: supervision, stops, shutdown, policies, watch."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import TYPE_CHECKING, Any
 

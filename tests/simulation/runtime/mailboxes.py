@@ -1,7 +1,5 @@
 """Scenarios about messages on their way: mailboxes with rules, middleware, tokens, deadlines."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import TYPE_CHECKING, Any
 

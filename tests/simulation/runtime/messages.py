@@ -1,7 +1,5 @@
 """The messages of the workloads: each has a number of its own, and says what its handler does."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Scenarios about handlers that overlap, and replies that come one by one."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from dataclasses import dataclass
@@ -12,6 +10,7 @@ from returns.result import Success
 from simulation.runtime.ledger import Pending
 from simulation.runtime.lives import DECIDER
 from simulation.runtime.messages import Job
+from simulation.runtime.senders import Sender
 from simulation.runtime.workers import Overlapping, Two, Worker
 
 from effactor import Do, MemoryMailbox, OneForOneStrategy, handler, pool, program
@@ -20,7 +19,6 @@ from effactor.errors import HandlerFailed
 
 if TYPE_CHECKING:
     from simulation.runtime.play import Play
-    from simulation.runtime.senders import Sender
 
 AB = ("a", "b")
 

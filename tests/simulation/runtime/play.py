@@ -1,9 +1,8 @@
 """One run of a scenario: the system, its actors and clients, and the end of all."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
+from collections.abc import Callable, Coroutine, Iterator
 from dataclasses import dataclass
 from functools import partial
 from random import Random
@@ -22,8 +21,6 @@ from effactor_interpreters.runtime.state.parts import Part
 from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Coroutine, Iterator
-
     from effactor.interpreters import Simulation
 
 Step = tuple[Any, ...]

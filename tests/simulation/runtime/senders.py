@@ -1,7 +1,6 @@
 """How messages are sent in the scenarios: each sending is written into the ledger."""
 
-from __future__ import annotations
-
+from collections.abc import Awaitable, Generator
 from typing import TYPE_CHECKING, Any
 
 from returns.result import Result, Success
@@ -10,8 +9,6 @@ from effactor import ActorRef, Do, Program, SendOptions, free_ask, free_tell, pr
 from effactor.errors import HandlerFailed
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Generator
-
     from simulation.runtime.ledger import Entry, Ledger
     from simulation.runtime.messages import Job
 

@@ -1,10 +1,9 @@
 """Scenarios about stream agents: workers that fail, crash, leave and come late; and joins."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 from collections import Counter, defaultdict
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
 from datetime import UTC, datetime, timedelta
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
@@ -13,19 +12,15 @@ from simulation.runtime.messages import Boom
 
 from effactor.errors import ActorStopped, AskTimeout, MessageDropped
 from effactor.stream_agents import App, Record, StreamT, tumbling
-from effactor.topics import Broker
-from effactor.topics._broker import BrokerBackend, Output
+from effactor.topics import Broker, Subscription, Topic
+from effactor.topics._broker import Batch, BrokerBackend, Group, Listener, Member, Output
 from effactor.topics._changelog import Changelog, ChangelogPage, ReceivePage
 from effactor.topics._metadata import NO_METADATA, MessageMetadata
 from effactor_interpreters.brokers.memory import MemoryBackend
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
-
     from simulation.runtime.play import Play
 
-    from effactor.topics import Subscription, Topic
-    from effactor.topics._broker import Batch, Group, Listener, Member
 
 EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
 SIZE: Final = 10

@@ -1,12 +1,11 @@
 """Scenarios about those who take replies one by one, and leave in every way there is."""
 
-from __future__ import annotations
-
 import asyncio
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 from returns.maybe import Some
+from simulation.runtime.ledger import Entry
 from simulation.runtime.messages import Job
 from simulation.runtime.overlap import Items, Producer, TwoProducers
 from simulation.runtime.workers import Worker
@@ -16,7 +15,6 @@ from effactor.actors import free_ask_stream
 from effactor.errors import AskCancelled, Deadlock
 
 if TYPE_CHECKING:
-    from simulation.runtime.ledger import Entry
     from simulation.runtime.play import Play
 
 AB = ("a", "b")

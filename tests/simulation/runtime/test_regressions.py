@@ -1,7 +1,5 @@
 """Bugs of the runtime that exploring has found, each as a small run of its own."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import AsyncIterator

@@ -5,8 +5,6 @@ all that it is for. `campaign` explores by hand, `invariants` and `ledger` say w
 Virtual actors have theirs in `test_virtual_actors`.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections import Counter

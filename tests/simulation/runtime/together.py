@@ -1,8 +1,7 @@
 """A scenario of everything at once: what is right alone may be wrong beside the rest."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
 from simulation.runtime.lives import DECIDER, Watcher
@@ -23,8 +22,6 @@ from effactor import (
 from effactor.actors import CancellationToken, RestForOneStrategy
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
     from simulation.runtime.play import Play
 
 NAMES = ("a", "b", "c", "child")

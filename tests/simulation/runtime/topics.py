@@ -1,9 +1,8 @@
 """Scenarios about topics: members of consumer groups that fail, leave, crash and come late."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter, defaultdict
+from collections.abc import Awaitable, Callable, Generator, Iterable, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import partial
@@ -18,25 +17,22 @@ from effactor.topics import (
     Broker,
     Encoded,
     Subscription,
+    Topic,
     free_publish,
     free_publish_gather,
     free_subscribe,
     free_unsubscribe,
     topic,
 )
-from effactor.topics._broker import BrokerBackend, Member
+from effactor.topics._broker import Batch, BrokerBackend, Listener, Member, Output
 from effactor.topics._metadata import NO_METADATA, MessageMetadata
 from effactor_interpreters.brokers.memory import MemoryBackend
 from effactor_interpreters.runtime.system.actor_system import system_of
 from effactor_interpreters.runtime.topics.system_topics import topics_of
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Generator, Iterable, Sequence
-
     from simulation.runtime.play import Play
 
-    from effactor.topics import Topic
-    from effactor.topics._broker import Batch, Listener, Output
 
 LEASE: Final = 5.0
 MAX_ATTEMPTS: Final = 3

@@ -1,11 +1,10 @@
 """Scenarios about virtual actors that fail, beside actors of the system that do."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import TYPE_CHECKING, Any
 
 from simulation.runtime.lives import DECIDER
+from simulation.runtime.messages import Job
 from simulation.runtime.senders import Sender
 from simulation.runtime.workers import Worker
 
@@ -31,7 +30,6 @@ from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
     from simulation.runtime.ledger import Entry
-    from simulation.runtime.messages import Job
     from simulation.runtime.play import Play
 
 FAILING, SOUND = "failing", "sound"

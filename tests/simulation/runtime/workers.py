@@ -1,7 +1,5 @@
 """The actors of the scenarios: they do what their messages say, and write it into the ledger."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import TYPE_CHECKING, Any, ClassVar
 

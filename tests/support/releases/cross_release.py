@@ -8,8 +8,6 @@ names of the files and the output as they are. `check` prints a JSON object, whi
 "fits", "too new" or what is wrong with it.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import logging
@@ -18,7 +16,7 @@ import subprocess
 import sys
 from contextlib import closing
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from lives import events_of
 from releases import released_features, released_runs
@@ -31,12 +29,10 @@ from releases.versions import ROOT, environment_for
 import effactor
 import effactor_interpreters
 from effactor import ActorSystem
+from effactor.durable import Durable
 from effactor.errors import RunStuck, RunTooNew
 from effactor_interpreters.durable.records.damage import damaged_fields, reaction_in
 from effactor_interpreters.durable.records.events import Reaction
-
-if TYPE_CHECKING:
-    from effactor.durable import Durable
 
 FITS: Final = "fits"
 TOO_NEW: Final = "too new"

@@ -1,22 +1,13 @@
 """The tables of effactor in memory, for tests that run single transactions on plain values."""
 
-from __future__ import annotations
-
+from collections.abc import Generator, Mapping
 from contextlib import contextmanager
 from functools import partial
-from typing import TYPE_CHECKING, TypeVar
 
 from effactor_interpreters.durable.machine.held_exceptions import HeldException
 from effactor_interpreters.simulation.stepping.outside import SimulatedDatabase
 from effactor_interpreters.storage.sqlite.database import run_transaction
-from effactor_interpreters.storage.transactions import execute
-
-if TYPE_CHECKING:
-    from collections.abc import Generator, Mapping
-
-    from effactor_interpreters.storage.transactions import Transaction
-
-A = TypeVar("A")
+from effactor_interpreters.storage.transactions import Transaction, execute
 
 Columns = dict[str, object]
 
@@ -44,7 +35,7 @@ class DirectTables:
     def __init__(self) -> None:
         self.database = SimulatedDatabase("runs.db")
 
-    def write(self, transaction: Transaction[A]) -> A:
+    def write[A](self, transaction: Transaction[A]) -> A:
         """Commit a transaction."""
         return self.database.apply(partial(run_transaction, lambda: transaction))
 

@@ -6,8 +6,6 @@ NAME consists of NAME.sql, NAME.json and the folder NAME, all beside that list.
 Rejected: comparing with git tags. Most commits on main have none, and users run them all the same.
 """
 
-from __future__ import annotations
-
 from hashlib import sha256
 from pathlib import Path, PurePosixPath
 from typing import Final

@@ -1,19 +1,15 @@
 """Lists the columns and indexes of a store, to compare a migrated store with a new one."""
 
-from __future__ import annotations
-
 import asyncio
 import sqlite3
 from contextlib import closing
-from typing import TYPE_CHECKING, Final
+from pathlib import Path
+from typing import Final
+
+from postgres_node import PostgresNode
 
 from effactor_interpreters.storage.postgres.database import PostgresDatabase
 from effactor_interpreters.storage.sqlite.database import SqliteDatabase
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from postgres_node import PostgresNode
 
 UNUSED_COLUMN: Final = "rounds.items_at_end"
 """Stores of commit d51329ad0 keep this column, because the workers of that commit need it."""

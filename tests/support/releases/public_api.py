@@ -8,8 +8,6 @@ annotation, and leaves no list that a reviewer can read. Also rejected: `inspect
 text differs between versions of Python.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from functools import cache
@@ -79,6 +77,8 @@ def _public_definitions() -> set[str]:
 
 
 def _is_ours(expression: object) -> bool:
+    if "[" in getattr(expression, "canonical_path", ""):
+        return False  # griffe's path of a type parameter, such as `Event[V]:V`
     return isinstance(expression, griffe.ExprName) and expression.canonical_path.startswith(
         ("effactor.", "effactor_interpreters.")
     )
@@ -211,7 +211,12 @@ def _keyword_only_fields(owner: griffe.Class) -> list[str]:
 def _class(path: str, owner: griffe.Class) -> Iterator[str]:
     for decorator in owner.decorators:
         yield f"@{decorator.value}"
-    yield f"class {path}({', '.join(str(base) for base in owner.bases)})"
+    variables = ", ".join(
+        f"{each.name} = {each.default}" if each.default else each.name
+        for each in owner.type_parameters
+    )
+    brackets = f"[{variables}]" if variables else ""
+    yield f"class {path}{brackets}({', '.join(str(base) for base in owner.bases)})"
     # What a public base has, also from its own bases, is listed there.
     bases = [base for base in owner.mro() if base.path in _public_definitions()]
     listed_elsewhere = {each.path for base in bases for each in (base, *base.mro())}

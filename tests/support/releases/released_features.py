@@ -4,20 +4,19 @@ It is deployed three times. Its store is saved after the second deployment, and 
 be able to be the third. As in `released_runs`, change no program and no name; add new ones.
 """
 
-from __future__ import annotations
-
 import asyncio
 import dataclasses
 import ipaddress
 import time
 from collections import defaultdict
+from collections.abc import AsyncGenerator
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, field
 from datetime import datetime
 from enum import IntEnum
 from functools import partial
 from pathlib import PurePosixPath, PureWindowsPath
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, override
+from typing import Any, Final, NamedTuple, override
 from unittest.mock import patch
 
 import msgspec
@@ -82,9 +81,6 @@ from effactor_interpreters.runtime.system.actor_system import system_of
 from effactor_interpreters.storage.outbox import entries as outbox
 from effactor_interpreters.storage.transactions import execute
 from effactor_interpreters.storage.values.omitted import OmittedError
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator
 
 LAST: Final = 3
 NOTES: Final = topic("notes", str)

@@ -3,12 +3,11 @@
 Bytes are saved as Latin-1.
 """
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Iterable
 from dataclasses import dataclass
 from datetime import UTC, datetime
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 from unittest.mock import Mock
 
 from releases.released_runs import Charge, DeclinedError, Item
@@ -26,9 +25,6 @@ from effactor_interpreters.redis import encoding
 from effactor_interpreters.simulation.choices.conditions import Conditions
 from effactor_interpreters.simulation.choices.script import Deviation, RecordedFault, Script
 from effactor_interpreters.simulation.choices.token import Recording
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
 
 TIME: Final = datetime(2026, 1, 2, tzinfo=UTC)
 ITEMS: Final = topic("items", Item)

@@ -5,11 +5,10 @@ remove one, nor `VALUES`; add programs and runs. No two different steps of a run
 time, so the end of a resumed run depends on its journal only.
 """
 
-from __future__ import annotations
-
 import asyncio
 import sqlite3
 from collections import Counter, OrderedDict, deque
+from collections.abc import Callable, Coroutine
 from contextlib import closing, suppress
 from dataclasses import dataclass, field
 from datetime import UTC, date, datetime, time, timedelta, timezone
@@ -18,7 +17,7 @@ from enum import Enum, Flag
 from fractions import Fraction
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple
 from uuid import UUID
 from zoneinfo import ZoneInfo
 
@@ -73,9 +72,6 @@ from effactor.topics import free_publish, free_publish_gather, topic
 from effactor_interpreters.runtime.persistence.stores import stores_of
 from effactor_interpreters.runtime.system.actor_system import system_of
 from effactor_interpreters.storage.sqlite.database import SqliteDatabase
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Coroutine
 
 JOURNALS: Final = Path(__file__).parents[2] / "durable" / "journals"
 SHUTDOWN: Final = 100  # the second at which the first process ends

@@ -1,7 +1,5 @@
 """Saves the stores of `released_features` as text, and reads such texts."""
 
-from __future__ import annotations
-
 import base64
 import json
 import re
@@ -9,6 +7,7 @@ import socket
 import sys
 import time
 import warnings
+from collections.abc import AsyncIterator
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 from unittest.mock import MagicMock, Mock
@@ -17,8 +16,6 @@ from releases.released_runs import JOURNALS
 from temporal_servers import connected
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator
-
     from temporalio.api.history.v1 import HistoryEvent
     from temporalio.client import WorkflowHistory
 

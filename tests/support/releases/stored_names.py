@@ -3,8 +3,6 @@
 Readers ignore unknown fields. So a renamed field would fail no replay: it would only be lost.
 """
 
-from __future__ import annotations
-
 import ast
 import base64
 import inspect
@@ -16,7 +14,7 @@ from contextlib import closing
 from functools import cache
 from importlib import import_module
 from pathlib import Path
-from typing import Any, Final, TypeAlias, get_args, get_type_hints
+from typing import Any, Final, get_args, get_type_hints
 
 from releases.direct_tables import direct_tables
 
@@ -32,8 +30,8 @@ from effactor_interpreters.storage.outbox.needs import Need
 from effactor_interpreters.storage.values.class_names import GENERIC, UNLISTED
 from effactor_interpreters.storage.values.forms import FORMS_BY_KEY
 
-Names: TypeAlias = dict[str, list[str]]
-Found: TypeAlias = defaultdict[str, set[str]]
+type Names = dict[str, list[str]]
+type Found = defaultdict[str, set[str]]
 
 _PACKAGE: Final = Path(effactor_interpreters.__file__).parent
 _PREFIXES: Final = (f"${GENERIC}", f"${UNLISTED}")

@@ -1,7 +1,5 @@
 """The version of this checkout, and the code of earlier commits, which we take from git."""
 
-from __future__ import annotations
-
 import io
 import os
 import subprocess

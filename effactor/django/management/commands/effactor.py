@@ -1,7 +1,5 @@
 """`manage.py effactor`. Django needs this module; the subcommands are in `_command`."""
 
-from __future__ import annotations
-
 import argparse
 from typing import Any, override
 

@@ -20,9 +20,8 @@ of a failed request:
 https://github.com/confluentinc/librdkafka/blob/4c3b017c3de8d9c10de12b9eec0ea688e8d5787d/src/rdkafka_admin.c
 """
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import Future
 from functools import partial
 from time import monotonic
@@ -30,16 +29,16 @@ from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, final
 
 from effactor_interpreters.brokers.kafka.clients import (
     POLL_TIMEOUT,
+    Client,
+    ClientFactory,
     kafka,
     kafka_admin,
     topic_partitions,
 )
-from effactor_interpreters.brokers.kafka.errors import Permission
+from effactor_interpreters.brokers.kafka.errors import ErrorTranslator, Permission
 from effactor_interpreters.brokers.kafka.retries import Attempts
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping, Sequence
-
     # `confluent_kafka.admin` does not re-export these public classes in a way that type checkers
     # accept, so we import them from private modules. That can change once it lists them in
     # `__all__`:
@@ -47,9 +46,7 @@ if TYPE_CHECKING:
     from confluent_kafka.admin._group import MemberDescription
     from confluent_kafka.admin._topic import TopicDescription
 
-    from effactor_interpreters.brokers.kafka.clients import Client, ClientFactory
     from effactor_interpreters.brokers.kafka.creation import TopicPlan
-    from effactor_interpreters.brokers.kafka.errors import ErrorTranslator
 
 _PROPAGATION_SECONDS: Final = 3  # seconds that we allow for all servers to learn of a new topic
 # For each request, the error that says that its work is already done.

@@ -9,14 +9,13 @@
 - A topic that is declared compact is refused if the server removes its records by retention alone.
 """
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from time import monotonic
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
 
-from effactor.topics._topic import is_reply_topic
+from effactor.topics._topic import Topic, is_reply_topic
 from effactor_interpreters.brokers.kafka.clients import POLL_TIMEOUT
 from effactor_interpreters.brokers.kafka.creation import (
     LARGEST_RECORD,
@@ -25,13 +24,10 @@ from effactor_interpreters.brokers.kafka.creation import (
     plans_for,
 )
 from effactor_interpreters.brokers.kafka.errors import log
+from effactor_interpreters.brokers.kafka.settings import KafkaSettings
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping, Sequence
-
-    from effactor.topics._topic import Topic
     from effactor_interpreters.brokers.kafka.admin import KafkaAdmin
-    from effactor_interpreters.brokers.kafka.settings import KafkaSettings
 
 RECREATED: Final = "the topic %s was deleted with its records; the new one is read from its start"
 

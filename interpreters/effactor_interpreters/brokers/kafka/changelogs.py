@@ -10,29 +10,24 @@
   and we refuse the changelog.
 """
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass
 from time import time
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
 
-from effactor.topics._changelog import DETAILS_FOLLOW, ChangelogPage
+from effactor.topics._changelog import DETAILS_FOLLOW, Changelog, ChangelogPage, ReceivePage
 from effactor.topics._codecs import Codec
 from effactor.topics._metadata import DETAILS
 from effactor.topics._topic import Topic
 from effactor_interpreters.brokers.kafka.catalog import check_name
 from effactor_interpreters.brokers.kafka.errors import log
-from effactor_interpreters.brokers.kafka.records import OutgoingRecord
+from effactor_interpreters.brokers.kafka.records import KafkaRecord, OutgoingRecord
 from effactor_interpreters.brokers.kafka.scan import TopicScan
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from effactor.topics._changelog import Changelog, ReceivePage
     from effactor_interpreters.brokers.kafka.cluster import Cluster
-    from effactor_interpreters.brokers.kafka.records import KafkaRecord
 
 # How long we assume that Kafka keeps tombstones, if we lack permission to read a topic's
 # `delete.retention.ms`. The value is cautious: Kafka's default is a day.

@@ -1,20 +1,16 @@
 """`ClientFactory` makes the clients of confluent-kafka, and `poll` reads from a consumer."""
 
-from __future__ import annotations
-
+from collections.abc import Callable, Mapping
 from operator import methodcaller
-from typing import TYPE_CHECKING, Any, Final, TypeAlias, final
+from typing import TYPE_CHECKING, Any, Final, final
 from uuid import uuid4
 
 import confluent_kafka
 import confluent_kafka.admin
 
-from effactor_interpreters.brokers.kafka.errors import log
+from effactor_interpreters.brokers.kafka.errors import ErrorTranslator, log
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
-
-    from effactor_interpreters.brokers.kafka.errors import ErrorTranslator
     from effactor_interpreters.brokers.kafka.records import KafkaRecord
     from effactor_interpreters.brokers.kafka.settings import KafkaSettings
 
@@ -23,7 +19,7 @@ if TYPE_CHECKING:
 # https://github.com/confluentinc/confluent-kafka-python/blob/v2.16.2/src/confluent_kafka/cimpl.pyi
 kafka: Final[Any] = confluent_kafka
 kafka_admin: Final[Any] = confluent_kafka.admin
-Client: TypeAlias = Any
+type Client = Any
 """A producer, a consumer or an admin client."""
 
 POLL_TIMEOUT: Final = 0.05

@@ -7,26 +7,22 @@ https://github.com/confluentinc/librdkafka/issues/5040
 https://github.com/confluentinc/confluent-kafka-python/issues/1982
 """
 
-from __future__ import annotations
-
+from collections.abc import Mapping, Sequence
 from functools import partial
 from threading import Lock
 from time import monotonic, sleep
-from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias, final
+from typing import TYPE_CHECKING, Final, NamedTuple, final
 
-from effactor_interpreters.brokers.kafka.clients import kafka
+from confluent_kafka import TopicPartition
+
+from effactor_interpreters.brokers.kafka.clients import Client, kafka
 from effactor_interpreters.brokers.kafka.errors import Permission
 from effactor_interpreters.brokers.kafka.retries import Attempts
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
-
-    from confluent_kafka import TopicPartition
-
-    from effactor_interpreters.brokers.kafka.clients import Client
     from effactor_interpreters.brokers.kafka.cluster import Cluster
 
-Offsets: TypeAlias = dict[str, dict[int, int]]
+type Offsets = dict[str, dict[int, int]]
 """A group's committed offsets, as `{topic: {partition: offset}}`."""
 
 # Seconds to keep an idle consumer for reuse. An agent with windows looks up offsets about once a

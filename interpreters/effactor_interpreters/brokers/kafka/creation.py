@@ -10,17 +10,12 @@
   several plans, each with fewer of the settings that it can work without.
 """
 
-from __future__ import annotations
+from collections.abc import Mapping
+from typing import Any, Final, NamedTuple
 
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
-
+from effactor.topics._topic import Topic
 from effactor_interpreters.brokers.kafka.records import DEAD_LETTERS
 from effactor_interpreters.brokers.kafka.settings import REPLICATION_FACTOR
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from effactor.topics._topic import Topic
 
 LARGEST_RECORD: Final = 64 * 2**20
 """The size limit for records, in bytes. It is generous because a dead letter must hold the whole

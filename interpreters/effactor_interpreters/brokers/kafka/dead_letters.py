@@ -5,16 +5,15 @@ we write the tombstone afterwards, so a failure between the two repeats the mess
 lose it.
 """
 
-from __future__ import annotations
-
 import asyncio
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final, NamedTuple, final
 
-from effactor.topics._broker import no_group
+from effactor.topics._broker import StoredDeadLetter, no_group
 from effactor.topics._errors import Unencodable
 from effactor_interpreters.brokers.kafka.reader import TopicReader
 from effactor_interpreters.brokers.kafka.records import (
+    KafkaRecord,
     OutgoingRecord,
     dead_letter_topic,
     may_have_dead_letters,
@@ -24,10 +23,8 @@ from effactor_interpreters.brokers.kafka.records import (
 )
 
 if TYPE_CHECKING:
-    from effactor.topics._broker import StoredDeadLetter
     from effactor_interpreters.brokers.kafka.cluster import Cluster
     from effactor_interpreters.brokers.kafka.publisher import Publisher
-    from effactor_interpreters.brokers.kafka.records import KafkaRecord
 
 
 class _DeadLetterRecord(NamedTuple):

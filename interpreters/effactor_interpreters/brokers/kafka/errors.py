@@ -7,10 +7,9 @@
   it needs, and our error names the permissions for that type of resource.
 """
 
-from __future__ import annotations
-
 import logging
 import re
+from collections.abc import Generator, Iterable
 from time import monotonic
 from typing import TYPE_CHECKING, Final, Literal, NamedTuple, final
 
@@ -22,8 +21,6 @@ from effactor._internal.shown_errors import get_logger
 from effactor_interpreters.brokers.kafka.retries import is_retriable
 
 if TYPE_CHECKING:
-    from collections.abc import Generator, Iterable
-
     from effactor_interpreters.brokers.kafka.settings import KafkaSettings
 
 log: Final = get_logger("effactor.kafka")

@@ -22,10 +22,9 @@ https://github.com/faust-streaming/faust/blob/v0.15.3/faust/agents/agent.py
 https://github.com/faust-streaming/faust/blob/v0.15.3/faust/streams.py
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
+from collections.abc import AsyncGenerator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from time import monotonic
@@ -34,6 +33,7 @@ from typing import TYPE_CHECKING, Final, final
 import msgspec
 
 from effactor._internal.context_managers import asynccontextmanager
+from effactor.topics._broker import StartingAgent
 from effactor.topics._metadata import NO_METADATA
 from effactor.topics._topic import topic
 from effactor_interpreters.brokers.kafka.errors import log
@@ -41,9 +41,6 @@ from effactor_interpreters.brokers.kafka.poll_and_commit import TOPIC_IN_CLIENT_
 from effactor_interpreters.brokers.kafka.scan import TopicScan
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator, Sequence
-
-    from effactor.topics._broker import StartingAgent
     from effactor_interpreters.brokers.kafka.committed_offsets import Offsets
     from effactor_interpreters.brokers.kafka.connection import Connection
     from effactor_interpreters.brokers.kafka.records import KafkaRecord

@@ -6,12 +6,8 @@ https://github.com/confluentinc/librdkafka/blob/master/CONFIGURATION.md
 confluent-kafka adds `default.topic.config` and `on_delivery`.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Final, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
+from collections.abc import Mapping
+from typing import Final, NamedTuple
 
 
 class InternalSetting(NamedTuple):

@@ -12,8 +12,6 @@ with the offset, as the offset's metadata.
 - An attempt that is interrupted by a rebalance is not counted.
 """
 
-from __future__ import annotations
-
 import re
 from bisect import bisect_left
 from collections import deque

@@ -15,27 +15,22 @@ them. For the same reason, groups do not share a thread: one group's rebalance w
 others.
 """
 
-from __future__ import annotations
-
+from collections.abc import Coroutine, Iterable, Mapping
 from contextlib import AbstractContextManager, suppress
 from itertools import groupby
 from time import monotonic, sleep
-from typing import TYPE_CHECKING, Any, Final, TypeVar, final
+from typing import TYPE_CHECKING, Any, Final, final
 
 from effactor_interpreters.brokers.kafka.clients import POLL_TIMEOUT, kafka, poll, topic_partitions
 from effactor_interpreters.brokers.kafka.errors import Permission, log
-from effactor_interpreters.brokers.kafka.partitions import Checkpoint
+from effactor_interpreters.brokers.kafka.partitions import AssignedPartition, Checkpoint
 
 if TYPE_CHECKING:
-    from collections.abc import Coroutine, Iterable, Mapping
-
     from effactor_interpreters.brokers.kafka.consumer_group import LocalGroup
-    from effactor_interpreters.brokers.kafka.partitions import AssignedPartition
     from effactor_interpreters.brokers.kafka.records import KafkaRecord
     from effactor_interpreters.brokers.kafka.transactions import Commit
     from effactor_interpreters.brokers.kafka.writer import PartitionEnds
 
-T = TypeVar("T")
 
 TOPIC_IN_CLIENT_ID: Final = ":topic="
 """We append this marker and the topic's name to each consumer's client id.
@@ -302,7 +297,7 @@ class ConsumerSession:
 
     # ------------------------------------------------------------ a blocked event loop
 
-    def _on_loop(self, work: Coroutine[Any, Any, T]) -> T:
+    def _on_loop[T](self, work: Coroutine[Any, Any, T]) -> T:
         try:
             return self._cluster.tasks.on_loop(work, while_waiting=self._check_event_loop)
         finally:

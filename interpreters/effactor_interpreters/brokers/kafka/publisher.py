@@ -8,8 +8,6 @@
   whose user may only read. After a fatal error, the next record gets a new one.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from contextlib import suppress
@@ -18,13 +16,12 @@ from threading import Lock
 from time import sleep
 from typing import TYPE_CHECKING, Final, NamedTuple, final
 
-from effactor_interpreters.brokers.kafka.clients import kafka
+from confluent_kafka import KafkaError
+
+from effactor_interpreters.brokers.kafka.clients import Client, kafka
 from effactor_interpreters.brokers.kafka.errors import log
 
 if TYPE_CHECKING:
-    from confluent_kafka import KafkaError
-
-    from effactor_interpreters.brokers.kafka.clients import Client
     from effactor_interpreters.brokers.kafka.cluster import Cluster
     from effactor_interpreters.brokers.kafka.records import OutgoingRecord
 

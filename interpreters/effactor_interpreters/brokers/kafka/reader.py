@@ -6,9 +6,8 @@
 - If records are deleted before we have read them, we report that gap, and read the oldest record.
 """
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Callable, Collection
 from dataclasses import dataclass
 from time import monotonic
 from typing import TYPE_CHECKING, Any, Final, Literal, final
@@ -16,13 +15,11 @@ from typing import TYPE_CHECKING, Any, Final, Literal, final
 from effactor_interpreters.brokers.kafka.catalog import RECREATED
 from effactor_interpreters.brokers.kafka.clients import kafka, poll, topic_partitions
 from effactor_interpreters.brokers.kafka.errors import log
+from effactor_interpreters.brokers.kafka.records import KafkaRecord
 from effactor_interpreters.brokers.kafka.retries import is_retriable
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Collection
-
     from effactor_interpreters.brokers.kafka.cluster import Cluster
-    from effactor_interpreters.brokers.kafka.records import KafkaRecord
 
 _IDLE_INTERVAL: Final = 0.5  # how often, in seconds, an idle thread checks in with the event loop
 

@@ -10,16 +10,15 @@
   before it is read, and a topic with `LogAppendTime` would overwrite the time.
 """
 
-from __future__ import annotations
-
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from datetime import UTC, datetime
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias
+from typing import Any, Final, NamedTuple
 
 import msgspec
 
 from effactor._internal.quoting import error_text
-from effactor.topics._broker import Resent, StoredDeadLetter
+from effactor.topics._broker import Batch, Resent, StoredDeadLetter
 from effactor.topics._codecs import TOMBSTONE, Codec, Encoded, TopicEnvelope
 from effactor.topics._metadata import (
     CORRELATION_ID,
@@ -28,18 +27,13 @@ from effactor.topics._metadata import (
     NO_METADATA,
     REPLY_TO,
     ROUTE,
+    MessageMetadata,
     to_datetime,
     to_milliseconds,
 )
 from effactor.topics._topic import Key, Topic
 
-if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
-
-    from effactor.topics._broker import Batch
-    from effactor.topics._metadata import MessageMetadata
-
-KafkaRecord: TypeAlias = Any
+type KafkaRecord = Any
 """A `confluent_kafka.Message`.
 
 We use `Any` for as long as the stubs say that methods such as `offset()` may return None, which
@@ -47,7 +41,7 @@ never happens for a fetched record:
 https://github.com/confluentinc/confluent-kafka-python/blob/v2.16.2/src/confluent_kafka/cimpl.pyi
 """
 
-Header: TypeAlias = tuple[str, bytes | None]
+type Header = tuple[str, bytes | None]
 
 TYPE: Final = "effactor-type"
 ORIGIN: Final = "effactor-origin"

@@ -5,8 +5,6 @@ leader or a coordinator moves. librdkafka repeats fetches and writes after them,
 to the caller of an admin request.
 """
 
-from __future__ import annotations
-
 from time import monotonic
 from typing import TYPE_CHECKING, Final, final
 

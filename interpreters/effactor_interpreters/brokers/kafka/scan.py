@@ -8,8 +8,7 @@
   out of range, and a long time without progress, are errors.
 """
 
-from __future__ import annotations
-
+from collections.abc import Callable, Mapping
 from itertools import groupby
 from math import inf
 from time import monotonic
@@ -19,8 +18,6 @@ from effactor_interpreters.brokers.kafka.clients import kafka, poll, topic_parti
 from effactor_interpreters.brokers.kafka.retries import is_retriable
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
-
     from effactor_interpreters.brokers.kafka.cluster import Cluster
     from effactor_interpreters.brokers.kafka.records import KafkaRecord
 

@@ -1,7 +1,5 @@
 """`KafkaSettings`: the arguments of a `KafkaBroker`, and the file that can hold its `config`."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Mapping

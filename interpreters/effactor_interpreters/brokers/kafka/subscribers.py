@@ -6,8 +6,7 @@
 - A temporary topic is deleted when its last subscription ends.
 """
 
-from __future__ import annotations
-
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
 from functools import partial
 from itertools import count
@@ -15,20 +14,22 @@ from typing import TYPE_CHECKING, Any, Final, final
 from uuid import uuid4
 
 from effactor.actors._errors import MessageDropped
-from effactor.topics._broker import RELOAD_AFTER_GAP, Resent
+from effactor.topics._broker import RELOAD_AFTER_GAP, Listener, Resent
 from effactor.topics._codecs import Encoded
+from effactor.topics._topic import Topic
 from effactor_interpreters.brokers.kafka.catalog import check_name
 from effactor_interpreters.brokers.kafka.errors import log
 from effactor_interpreters.brokers.kafka.reader import TopicReader
-from effactor_interpreters.brokers.kafka.records import ORIGIN, has_envelopes, read
+from effactor_interpreters.brokers.kafka.records import (
+    ORIGIN,
+    KafkaRecord,
+    OutgoingRecord,
+    has_envelopes,
+    read,
+)
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
-
-    from effactor.topics._broker import Listener
-    from effactor.topics._topic import Topic
     from effactor_interpreters.brokers.kafka.cluster import Cluster
-    from effactor_interpreters.brokers.kafka.records import KafkaRecord, OutgoingRecord
 
 
 @dataclass(eq=False, kw_only=True)

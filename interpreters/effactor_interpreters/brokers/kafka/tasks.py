@@ -5,28 +5,19 @@
 - Threads are daemons, and a thread that waits for the event loop exits when the loop is closed.
 """
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Awaitable, Callable, Coroutine
 from concurrent.futures import Future
 from contextlib import suppress
 from contextvars import Context
 from functools import partial
 from threading import Thread
 from time import monotonic
-from typing import TYPE_CHECKING, Any, Final, TypeVar, TypeVarTuple, final
+from typing import Any, Final, final
 
 from effactor_interpreters.brokers.kafka.clients import POLL_TIMEOUT
-from effactor_interpreters.brokers.kafka.errors import log
+from effactor_interpreters.brokers.kafka.errors import ErrorTranslator, log
 from effactor_interpreters.thread_basics import run_and_settle, wait_for_loop
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Coroutine
-
-    from effactor_interpreters.brokers.kafka.errors import ErrorTranslator
-
-T = TypeVar("T")
-Arguments = TypeVarTuple("Arguments")
 
 
 def _warn(error: Exception) -> None:
@@ -50,14 +41,14 @@ class ConnectionTasks:
         self._session_timeout = session_timeout
         self._queue_lock = asyncio.Lock()
 
-    def spawn(self, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
+    def spawn[T](self, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
         """Start a task that is cancelled when the connection closes."""
         task = self._loop.create_task(work, name=self._errors.server, context=Context())
         self.running.add(task)
         task.add_done_callback(self.running.discard)
         return task
 
-    def enqueue(
+    def enqueue[*Arguments, T](
         self, function: Callable[[*Arguments], Awaitable[T]], *arguments: *Arguments
     ) -> asyncio.Task[T]:
         """Queue *function* to run after all earlier queued calls, and before any later publish."""
@@ -94,7 +85,7 @@ class ConnectionTasks:
 
     # ----------------------------------------------------------- calls between threads and the loop
 
-    async def in_thread(self, function: Callable[[], T]) -> T:
+    async def in_thread[T](self, function: Callable[[], T]) -> T:
         """Run *function* in a new thread. Cancelling the caller does not stop that thread."""
         thread, result = self._start_thread(function)
         try:
@@ -115,7 +106,7 @@ class ConnectionTasks:
             raise self._errors.error(what)
         result.result()
 
-    def on_loop(
+    def on_loop[T](
         self, work: Coroutine[Any, Any, T], *, while_waiting: Callable[[], None] = lambda: None
     ) -> T:
         """From another thread, run *work* on the event loop, and block until it is done.
@@ -132,7 +123,7 @@ class ConnectionTasks:
         work.close()
         raise RuntimeError("the event loop is closed")
 
-    def _start_thread(self, function: Callable[[], T]) -> tuple[Thread, Future[T]]:
+    def _start_thread[T](self, function: Callable[[], T]) -> tuple[Thread, Future[T]]:
         result: Future[T] = Future()
         result.set_running_or_notify_cancel()
         run = partial(run_and_settle, result, function)

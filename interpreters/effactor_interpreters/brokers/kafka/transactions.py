@@ -17,9 +17,8 @@ We must save the generation ourselves for as long as `validateOffsetCommit` acce
 https://github.com/apache/kafka/blob/00b63173cd0a2fbd80afbca85fbc97f45d84b560/group-coordinator/src/main/java/org/apache/kafka/coordinator/group/classic/ClassicGroup.java
 """
 
-from __future__ import annotations
-
 from collections import deque
+from collections.abc import Generator, Sequence
 from contextlib import suppress
 from functools import partial
 from threading import Condition
@@ -28,19 +27,16 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
 from uuid import uuid4
 
 from effactor._internal.context_managers import contextmanager
+from effactor.topics._broker import Output
 from effactor.topics._consumer_group import MAX_BATCH_SIZE
-from effactor_interpreters.brokers.kafka.changelogs import ChangelogEntry
+from effactor_interpreters.brokers.kafka.changelogs import ChangelogEntry, ChangelogPosition
 from effactor_interpreters.brokers.kafka.clients import kafka
 from effactor_interpreters.brokers.kafka.errors import Permission
+from effactor_interpreters.brokers.kafka.records import OutgoingRecord
 
 if TYPE_CHECKING:
-    from collections.abc import Generator, Sequence
-
-    from effactor.topics._broker import Output
-    from effactor_interpreters.brokers.kafka.changelogs import ChangelogPosition
     from effactor_interpreters.brokers.kafka.cluster import Cluster
     from effactor_interpreters.brokers.kafka.partitions import AssignedPartition, Checkpoint
-    from effactor_interpreters.brokers.kafka.records import OutgoingRecord
 
 _MIN_BYTES: Final = 2**14
 _FIRST_BYTES: Final = 2**18

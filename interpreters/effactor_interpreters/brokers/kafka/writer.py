@@ -5,31 +5,23 @@
   batch's records one by one. From then on, `check` rejects the record that failed on its own.
 """
 
-from __future__ import annotations
-
+from collections.abc import Callable, Iterable, Mapping
 from functools import partial
 from time import monotonic
-from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias, final
+from typing import Final, NamedTuple, final
+
+from confluent_kafka import KafkaError
 
 from effactor.topics._broker import no_partition
 from effactor.topics._errors import unencodable_as
-from effactor_interpreters.brokers.kafka.catalog import check_name
-from effactor_interpreters.brokers.kafka.clients import POLL_TIMEOUT, kafka
+from effactor_interpreters.brokers.kafka.catalog import TopicCatalog, check_name
+from effactor_interpreters.brokers.kafka.clients import POLL_TIMEOUT, Client, ClientFactory, kafka
 from effactor_interpreters.brokers.kafka.creation import LARGEST_RECORD
-from effactor_interpreters.brokers.kafka.errors import Permission
+from effactor_interpreters.brokers.kafka.errors import ErrorTranslator, Permission
+from effactor_interpreters.brokers.kafka.records import KafkaRecord, OutgoingRecord
+from effactor_interpreters.brokers.kafka.settings import KafkaSettings
 
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Mapping
-
-    from confluent_kafka import KafkaError
-
-    from effactor_interpreters.brokers.kafka.catalog import TopicCatalog
-    from effactor_interpreters.brokers.kafka.clients import Client, ClientFactory
-    from effactor_interpreters.brokers.kafka.errors import ErrorTranslator
-    from effactor_interpreters.brokers.kafka.records import KafkaRecord, OutgoingRecord
-    from effactor_interpreters.brokers.kafka.settings import KafkaSettings
-
-PartitionEnds: TypeAlias = dict[tuple[str, int | None], int]
+type PartitionEnds = dict[tuple[str, int | None], int]
 """The offset just after the last written record, keyed by topic and requested partition."""
 
 # We still encode a message that seems to pass its limit by less than this. A user's serializer may

@@ -1,7 +1,5 @@
 """What all runs of one `Durable` share, including the hooks of the crash sweep."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from typing import TYPE_CHECKING, NamedTuple, Protocol
 
@@ -10,6 +8,7 @@ from effactor_interpreters.durable.performing.undelivered import (
     ReportedMessages,
     report_undelivered,
 )
+from effactor_interpreters.runtime.state.system import System
 
 if TYPE_CHECKING:
     from effactor_interpreters.durable.machine.held_exceptions import (
@@ -23,7 +22,6 @@ if TYPE_CHECKING:
     from effactor_interpreters.durable.records.programs import Programs
     from effactor_interpreters.durable.records.steps import DurableStep
     from effactor_interpreters.durable.records.warned_runs import WarnedRuns
-    from effactor_interpreters.runtime.state.system import System
 
 
 class RunObserver(Protocol):

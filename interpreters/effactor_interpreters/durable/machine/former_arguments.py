@@ -12,8 +12,7 @@ those of its step. A replay accepts two differences that change such digests:
 Invariant: a later attempt of a `retry` is treated like the attempt whose key it repeats.
 """
 
-from __future__ import annotations
-
+from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple, final
@@ -21,14 +20,12 @@ from typing import TYPE_CHECKING, Any, NamedTuple, final
 from effactor._internal.quoting import class_of
 from effactor.programs._structure import ProgramNode, fields
 from effactor.topics._errors import Undecodable, Unencodable
+from effactor_interpreters.storage.values import Values
 from effactor_interpreters.storage.values.digests import StrictDigest
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
     from effactor_interpreters.durable.machine.texts_with_values import RewrittenText
     from effactor_interpreters.durable.records.steps import DurableStep
-    from effactor_interpreters.storage.values import Values
 
 
 class _Difference(NamedTuple):

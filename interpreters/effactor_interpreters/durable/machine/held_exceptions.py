@@ -8,29 +8,23 @@ Rejected: automatic retries. A step that raises after its effect would repeat th
 nobody asked for that.
 """
 
-from __future__ import annotations
-
 import json
+from collections.abc import Sequence
 from contextlib import suppress
-from typing import TYPE_CHECKING, Final, Literal, NamedTuple, Self, final
+from typing import Final, Literal, NamedTuple, Self, final
 
 from effactor._internal.quoting import quoted
 from effactor.programs._errors import RunStuck
 from effactor.topics._errors import Undecodable
+from effactor_interpreters.durable.performing.metrics import RunMetrics
 from effactor_interpreters.durable.performing.performer import LOG
+from effactor_interpreters.durable.performing.traces import RunTrace
 from effactor_interpreters.durable.records.damage import damaged_fields
-from effactor_interpreters.durable.records.events import RESUMED, Reaction, to_json
+from effactor_interpreters.durable.records.events import RESUMED, JournalEvent, Reaction, to_json
 from effactor_interpreters.fibers.context.variables import using_values
 from effactor_interpreters.fibers.synchronous import error_of
 from effactor_interpreters.storage.records import record_from
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from effactor_interpreters.durable.performing.metrics import RunMetrics
-    from effactor_interpreters.durable.performing.traces import RunTrace
-    from effactor_interpreters.durable.records.events import JournalEvent
-    from effactor_interpreters.storage.values import Values
+from effactor_interpreters.storage.values import Values
 
 Repair = Literal["resume", "fail"]
 """The operator commands that apply only to a stuck run."""

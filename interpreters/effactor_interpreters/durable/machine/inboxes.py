@@ -8,12 +8,12 @@ Invariants:
   carried into the next journal.
 """
 
-from __future__ import annotations
-
+from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any, final
 
 from effactor.actors._addresses import InboxAddress
-from effactor.actors._run_inbox import NOT_OWN_INBOX, RunInbox, inbox_at
+from effactor.actors._run_inbox import NOT_OWN_INBOX, OpenInbox, RunInbox, inbox_at
+from effactor_interpreters.durable.records.events import JournalEvent
 from effactor_interpreters.durable.records.inbox_messages import (
     StoredMessage,
     belongs_to,
@@ -23,12 +23,8 @@ from effactor_interpreters.durable.records.inbox_messages import (
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from effactor.actors._run_inbox import OpenInbox
     from effactor_interpreters.durable.machine.environment import Environment
     from effactor_interpreters.durable.machine.requests import Requests
-    from effactor_interpreters.durable.records.events import JournalEvent
 
 
 @final

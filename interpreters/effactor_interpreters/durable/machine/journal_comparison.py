@@ -20,10 +20,9 @@ Rejected:
   the new code nor the old code matched.
 """
 
-from __future__ import annotations
-
+from collections.abc import Callable, Iterator, Sequence
 from functools import cached_property
-from typing import TYPE_CHECKING, Final, NamedTuple, final
+from typing import Final, NamedTuple, final
 
 from effactor._internal.quoting import is_hiding_text
 from effactor_interpreters.durable.machine.positions import may_be_concurrent
@@ -34,9 +33,6 @@ from effactor_interpreters.durable.records.events import (
     shown_text,
 )
 from effactor_interpreters.storage.values import is_same_digest
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Sequence
 
 _NO_REACTION: Final = Reaction()
 _NOTHING: Final = "nothing"

@@ -28,16 +28,12 @@ Invariants:
 * In a run of format 6, the key positions are the positions.
 """
 
-from __future__ import annotations
-
 import re
+from collections.abc import Hashable
 from hashlib import blake2b
-from typing import TYPE_CHECKING, Final, NamedTuple, final
+from typing import Final, NamedTuple, final
 
 from effactor_interpreters.durable.records.formats import RunRules
-
-if TYPE_CHECKING:
-    from collections.abc import Hashable
 
 PERMIT_SUFFIX: Final = "p"
 """Follows the position in the key of a permit's step, so that no other step has that key.

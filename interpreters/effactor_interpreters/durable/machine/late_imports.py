@@ -12,8 +12,7 @@ Rejected: reloading the run when such a module is loaded. The program itself may
 in the middle of a reaction, and steps in flight would be repeated.
 """
 
-from __future__ import annotations
-
+from collections.abc import Callable
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final, final
 
@@ -22,8 +21,6 @@ from effactor.topics._errors import Undecodable
 from effactor_interpreters.storage.values import is_loaded, unloaded_modules
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
     from effactor_interpreters.durable.machine.state_machine import Machine
     from effactor_interpreters.durable.records.events import JournalEvent
 

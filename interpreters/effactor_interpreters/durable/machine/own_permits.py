@@ -9,21 +9,15 @@ it goes away with the wait. A ticket is the key of its step, and so contains the
 which tells whether it was taken inside of another ticket's `with_permit`.
 """
 
-from __future__ import annotations
-
 from collections import Counter
-from typing import TYPE_CHECKING, Final, NamedTuple, final
+from collections.abc import Mapping, Sequence
+from typing import Final, NamedTuple, final
 
 from effactor._internal.quoting import quoted
 from effactor_interpreters.durable.machine.key_numbers import PERMIT_SUFFIX
 from effactor_interpreters.durable.performing.performer import LOG
 from effactor_interpreters.durable.records.warned_runs import WarnedRuns
-from effactor_interpreters.storage.transactions import execute
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
-
-    from effactor_interpreters.storage.transactions import Transaction
+from effactor_interpreters.storage.transactions import Transaction, execute
 
 _QUEUED: Final = """
     SELECT run, limit_name, ticket FROM effactor_tickets WHERE run {IN $1} AND usable_at IS NULL

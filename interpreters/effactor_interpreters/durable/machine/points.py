@@ -5,10 +5,9 @@ again. It must do so before it waits for anything or wakes another branch. Other
 would take a step that is not in the journal.
 """
 
-from __future__ import annotations
-
+from collections.abc import Callable
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 from effactor.coordination._deferred import DeferredComplete, DeferredGet
 from effactor.coordination._queue import QueueDone, QueueGet, QueueJoin, QueuePut
@@ -16,12 +15,8 @@ from effactor.coordination._semaphore import SemaphoreAcquire, SemaphoreRelease
 from effactor.programs._fork_and_join import InterruptFiber, JoinFiber, WaitFiber
 from effactor.programs._resources import Finalize
 from effactor.streams._forks import AwaitFork
+from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.fibers.synchronous import ENGINE
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor_interpreters.fibers.fiber import Fiber
 
 _OPERATIONS: Final[tuple[type[Any], ...]] = (
     AwaitFork,

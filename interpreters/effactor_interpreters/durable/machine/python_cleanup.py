@@ -20,16 +20,15 @@ Rejected:
 * Never closing the generators. The garbage collector would close them, or they would leak.
 """
 
-from __future__ import annotations
-
 import ast
 import builtins
 import contextlib
 import inspect
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import nullcontext, suppress
 from functools import partial, reduce
-from types import FunctionType, GeneratorType, MethodType, ModuleType
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias, cast, final, override
+from types import CodeType, FunctionType, GeneratorType, MethodType, ModuleType
+from typing import Any, Final, NamedTuple, cast, final, override
 
 from effactor import programs
 from effactor._internal.quoting import class_of
@@ -38,10 +37,6 @@ from effactor._internal.reader.functions import Function
 from effactor.actors._run_inbox import free_inbox
 from effactor.programs._errors import RunStuck
 from effactor_interpreters.fibers.diagnosis.user_code import EFFACTOR_FOLDERS
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Iterator, Sequence
-    from types import CodeType
 
 _NO_STEPS: Final = (
     free_inbox,
@@ -123,7 +118,7 @@ class EarlyCleanup(NamedTuple):
         )
 
 
-RefusedCleanup: TypeAlias = CleanupStep | EarlyCleanup
+type RefusedCleanup = CleanupStep | EarlyCleanup
 
 
 @final

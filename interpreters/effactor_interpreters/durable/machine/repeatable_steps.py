@@ -8,14 +8,11 @@ A step is repeatable until it has ended, and the step of a `retry` until the out
 ended. That includes the pauses, and whatever else an attempt waits for, such as a permit.
 """
 
-from __future__ import annotations
-
 from collections import OrderedDict
+from collections.abc import Callable
 from typing import TYPE_CHECKING, Final, final
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
     from effactor_interpreters.durable.machine.timers import RunTimer
     from effactor_interpreters.durable.records.events import JournalEntry
     from effactor_interpreters.fibers.attempts import Attempts

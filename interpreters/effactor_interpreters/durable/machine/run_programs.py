@@ -13,14 +13,14 @@ Invariants:
 * The wait for a permit and its cooldown do not change the keys of later steps.
 """
 
-from __future__ import annotations
-
+from collections.abc import Callable
+from datetime import datetime
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, cast, final
 
-from effactor.coordination._limit import WithinLimit
+from effactor.coordination._limit import Limit, WithinLimit
 from effactor.programs._exits import Died, FailedWith, Succeeded
-from effactor.programs._program import Fail, Pure
+from effactor.programs._program import AnyProgram, Fail, Pure
 from effactor.programs._resources import Bracket
 from effactor.programs._runs import RunChild, StartIndependent
 from effactor.programs._time_random_log import Sleep, free_now
@@ -35,18 +35,13 @@ from effactor_interpreters.durable.performing.run_steps import (
     permit_signal,
 )
 from effactor_interpreters.fibers.attempts import CHILD_RUN, note_more_than_a_step
+from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.fibers.in_place import in_place
 from effactor_interpreters.storage.records import record_from
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-    from datetime import datetime
-
-    from effactor.coordination._limit import Limit
-    from effactor.programs._program import AnyProgram
     from effactor_interpreters.durable.machine.key_numbers import KeyCounter
     from effactor_interpreters.durable.machine.positions import NumberedBranch
-    from effactor_interpreters.fibers.fiber import Fiber
 
 
 @final

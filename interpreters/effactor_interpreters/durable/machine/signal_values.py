@@ -11,22 +11,20 @@ Invariants:
   `default_factory=uuid4`, would change a value that the run has already seen.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any, NamedTuple, final
 
 from effactor._internal.quoting import quoted
+from effactor.programs._operation import Operation
 from effactor.programs._signals import Signal
 from effactor.topics._errors import Undecodable, Unencodable
 from effactor_interpreters.durable.performing.performer import LOG
+from effactor_interpreters.durable.records.events import JournalEvent
 from effactor_interpreters.fibers.coordination import WRONG_SIGNAL_TYPE
 from effactor_interpreters.fibers.signal_types import convert_signal_value
+from effactor_interpreters.storage.values import Values
 
 if TYPE_CHECKING:
-    from effactor.programs._operation import Operation
     from effactor_interpreters.durable.machine.journal_comparison import ReactionRecorder
-    from effactor_interpreters.durable.records.events import JournalEvent
-    from effactor_interpreters.storage.values import Values
 
 
 class UnusableSignal(Exception):

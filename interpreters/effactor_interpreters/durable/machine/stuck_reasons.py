@@ -4,37 +4,36 @@ This also decides what `resume` repeats. That is only ever something from the ev
 is stuck, because an operator's command cannot change earlier events.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from types import FrameType
+from typing import Any, Final, NamedTuple
 
 from effactor._internal.quoting import JOINERS, class_of, error_text
 from effactor.actors._ask_tell_stop import Tell
 from effactor.actors._errors import HandlerFailed
 from effactor.programs._errors import BranchesFailed, Failed
-from effactor.programs._exits import FailedWith, Succeeded
-from effactor_interpreters.durable.machine.held_exceptions import FORK_BOUNDARY, CodeMismatch
-from effactor_interpreters.durable.machine.uncaught import can_be_interrupted
+from effactor.programs._exits import Exit, FailedWith, Succeeded
+from effactor_interpreters.durable.machine.held_exceptions import (
+    FORK_BOUNDARY,
+    CodeMismatch,
+    HeldException,
+)
+from effactor_interpreters.durable.machine.uncaught import (
+    RunErrorGuard,
+    Uncaught,
+    can_be_interrupted,
+)
 from effactor_interpreters.durable.performing.metrics import function_of
 from effactor_interpreters.durable.performing.performer import causes_of
 from effactor_interpreters.durable.records.logged_errors import traceback_of
-from effactor_interpreters.durable.records.steps import is_call
+from effactor_interpreters.durable.records.steps import DurableStep, is_call
 from effactor_interpreters.fibers import frames
 from effactor_interpreters.fibers.ancestry import fiber_and_ancestors, frames_of
 from effactor_interpreters.fibers.diagnosis.unretried import why_not_retried
 from effactor_interpreters.fibers.diagnosis.user_code import EFFACTOR_FOLDERS
+from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.fibers.outcomes import REFUSALS, WorkflowRefused
 from effactor_interpreters.fibers.synchronous import error_of
 from effactor_interpreters.fibers.timeouts import TimeoutWait
-
-if TYPE_CHECKING:
-    from types import FrameType
-
-    from effactor.programs._exits import Exit
-    from effactor_interpreters.durable.machine.held_exceptions import HeldException
-    from effactor_interpreters.durable.machine.uncaught import RunErrorGuard, Uncaught
-    from effactor_interpreters.durable.records.steps import DurableStep
-    from effactor_interpreters.fibers.fiber import Fiber
 
 _FIX_AND_RESUME: Final = "fix the cause and resume the run"
 _DEPLOY: Final = "deploy fixed code"

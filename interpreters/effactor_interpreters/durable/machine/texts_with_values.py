@@ -10,17 +10,13 @@ Rejected: letting errors show their values in a replay. The journal does not say
 has, and the program would pass those texts on to new steps and to its log.
 """
 
-from __future__ import annotations
-
 import re
 from collections import deque
+from collections.abc import Callable, Iterable, Iterator
 from itertools import chain, islice, product
-from typing import TYPE_CHECKING, Final, NamedTuple, final
+from typing import Final, NamedTuple, final
 
 from effactor_interpreters.storage.values import is_same_digest
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Iterator
 
 _MAX_REMEMBERED: Final = 1_000
 _MAX_ATTEMPTS: Final = 1_000

@@ -16,10 +16,9 @@ Rejected:
 * A clock that stands still while the run is stuck. A repeated step needs its full timeout.
 """
 
-from __future__ import annotations
-
 import heapq
 import math
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from itertools import count
 from typing import TYPE_CHECKING, NamedTuple, final
@@ -28,8 +27,6 @@ from effactor_interpreters.durable.records.events import RunWait, TimeoutRank
 from effactor_interpreters.fibers.frames import continues_with_attempt
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-
     from effactor_interpreters.fibers.fiber import Fiber
 
 

@@ -54,8 +54,6 @@ Rejected:
   timeout, that skips the plain Python before the `raise`, and a variable gets another value.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from itertools import count
 from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, Protocol, cast, final
@@ -64,9 +62,10 @@ from effactor._internal.shown_errors import without_secrets
 from effactor.actors._errors import HandlerFailed
 from effactor.programs._errors import is_one_of
 from effactor.programs._exits import Died, FailedWith
-from effactor_interpreters.durable.records.events import Unwinding
+from effactor_interpreters.durable.records.events import JournalEvent, Unwinding
 from effactor_interpreters.fibers.ancestry import ancestors, fiber_and_ancestors
 from effactor_interpreters.fibers.catching import is_caught, is_undeclared
+from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.fibers.outcomes import (
     DEFECT,
     FAILURE,
@@ -79,9 +78,7 @@ from effactor_interpreters.fibers.refusals import end_enclosing_groups, interrup
 
 if TYPE_CHECKING:
     from effactor_interpreters.durable.machine.journal_comparison import ReactionRecorder
-    from effactor_interpreters.durable.records.events import JournalEvent
     from effactor_interpreters.fibers.durable_branches import ErrorAction
-    from effactor_interpreters.fibers.fiber import Fiber
 
 _MARK: Final = "__effactor_error_state__"
 """The name of the attribute in which we attach a `_Mark` to an exception."""

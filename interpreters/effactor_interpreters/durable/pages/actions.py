@@ -16,9 +16,8 @@ includes the start time, which is new in each round, so a form for one round doe
 round.
 """
 
-from __future__ import annotations
-
 import secrets
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 from hashlib import blake2b
@@ -29,7 +28,12 @@ from effactor.programs._errors import RunStuck
 from effactor.programs._runs import check_run_id, receives_no_signal_text
 from effactor.programs._signals import is_reserved, why_name_is_refused
 from effactor.topics._errors import Unencodable
-from effactor_interpreters.durable.pages.causes import HAS_TAKEN_CANCELLATION, STORED_REQUEST
+from effactor_interpreters.durable.machine.held_exceptions import StoredState
+from effactor_interpreters.durable.pages.causes import (
+    HAS_TAKEN_CANCELLATION,
+    STORED_REQUEST,
+    RunInList,
+)
 from effactor_interpreters.durable.pages.one_run import (
     RunRow,
     RunView,
@@ -47,18 +51,13 @@ from effactor_interpreters.durable.sql.commands import stored_state
 from effactor_interpreters.durable.sql.inbox import UnknownRun
 from effactor_interpreters.durable.sql.routing import RUN_LACKS_WORKER
 from effactor_interpreters.durable.sql.run_ownership import HAS_NEVER_BEGUN
-from effactor_interpreters.storage.transactions import as_text, execute
+from effactor_interpreters.storage.database import Database
+from effactor_interpreters.storage.transactions import Transaction, as_text, execute
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping, Sequence
-
     from effactor_interpreters.durable.interpreter import Durable
-    from effactor_interpreters.durable.machine.held_exceptions import StoredState
-    from effactor_interpreters.durable.pages.causes import RunInList
-    from effactor_interpreters.storage.database import Database
-    from effactor_interpreters.storage.transactions import Transaction
 
-Verb: TypeAlias = Literal["resume", "fail", "cancel", "terminate"]
+Verb: TypeAlias = Literal["resume", "fail", "cancel", "terminate"]  # noqa: UP040
 VERBS: Final[tuple[Verb, ...]] = get_args(Verb)
 
 _COUNT_CANCELLATIONS: Final = """

@@ -8,32 +8,33 @@ Invariants:
   Each change is logged, with its user.
 """
 
-from __future__ import annotations
-
 import secrets
 from functools import partial
-from typing import TYPE_CHECKING, Final, Literal, NamedTuple, TypeAlias, final, get_args
+from typing import Final, Literal, NamedTuple, TypeAlias, final, get_args
+
+from starlette.requests import Request
+from starlette.responses import Response
+from starlette.routing import Route
 
 from effactor._internal.quoting import quoted
 from effactor.actors._virtual import ROOT, VirtualId
 from effactor_interpreters.durable.pages.queries import PAGE_SIZE
-from effactor_interpreters.durable.pages.site import LARGEST_NUMBER, LOG, PostedForms, error_page
+from effactor_interpreters.durable.pages.site import (
+    LARGEST_NUMBER,
+    LOG,
+    Form,
+    PostedForms,
+    Site,
+    error_page,
+)
 from effactor_interpreters.storage import actor_queries
+from effactor_interpreters.storage.actor_queries import ListedActor, WaitingMessages
+from effactor_interpreters.storage.database import Database
 from effactor_interpreters.storage.outbox import entries as outbox
-from effactor_interpreters.storage.transactions import as_key
+from effactor_interpreters.storage.outbox.entries import ListedEntry
+from effactor_interpreters.storage.transactions import Transaction, as_key
 
-if TYPE_CHECKING:
-    from starlette.requests import Request
-    from starlette.responses import Response
-    from starlette.routing import Route
-
-    from effactor_interpreters.durable.pages.site import Form, Site
-    from effactor_interpreters.storage.actor_queries import ListedActor, WaitingMessages
-    from effactor_interpreters.storage.database import Database
-    from effactor_interpreters.storage.outbox.entries import ListedEntry
-    from effactor_interpreters.storage.transactions import Transaction
-
-_MessageVerb: TypeAlias = Literal["retry", "discard"]
+_MessageVerb: TypeAlias = Literal["retry", "discard"]  # noqa: UP040
 _MESSAGE_VERBS: Final[tuple[_MessageVerb, ...]] = get_args(_MessageVerb)
 
 _LISTED_ENTRIES: Final = 100  # how many timers or messages one list shows

@@ -3,14 +3,15 @@
 Invariant: all URLs are relative, so the UI works under any path.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Final, final
+from typing import Final, final
 
 from starlette.applications import Starlette
 from starlette.exceptions import HTTPException
+from starlette.requests import Request
+from starlette.responses import Response
 from starlette.routing import Route
 
+from effactor_interpreters.durable.machine.held_exceptions import StoredState
 from effactor_interpreters.durable.pages import actions, run_list
 from effactor_interpreters.durable.pages.actions import VERBS, Verb
 from effactor_interpreters.durable.pages.actor_pages import ActorPages
@@ -28,22 +29,17 @@ from effactor_interpreters.durable.pages.run_forms import RunForms
 from effactor_interpreters.durable.pages.run_list import STATES, RunKey, RunSelection
 from effactor_interpreters.durable.pages.schedules import SEARCHED_RUNS, read_schedules
 from effactor_interpreters.durable.pages.site import (
+    Action,
+    Site,
     error_page,
     number_in,
     style_sheet_response,
     unreadable_address,
 )
 from effactor_interpreters.durable.sql import routing
+from effactor_interpreters.durable.sql.statuses import RoundsOfId
 from effactor_interpreters.storage.actor_queries import WaitingMessages
 from effactor_interpreters.storage.errors import StoreFailed
-
-if TYPE_CHECKING:
-    from starlette.requests import Request
-    from starlette.responses import Response
-
-    from effactor_interpreters.durable.machine.held_exceptions import StoredState
-    from effactor_interpreters.durable.pages.site import Action, Site
-    from effactor_interpreters.durable.sql.statuses import RoundsOfId
 
 _LISTED_OF_CAUSE: Final = 100
 _LISTED_FAILED_ROUNDS: Final = 50  # how many run ids with failed rounds the list shows

@@ -9,13 +9,12 @@ Invariants:
 * The key does not depend on the run's id.
 """
 
-from __future__ import annotations
-
 import re
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from functools import cached_property, partial
 from hashlib import blake2b
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from effactor._internal.quoting import JOINERS, one_line
 from effactor_interpreters.durable.machine.held_exceptions import HeldException
@@ -39,13 +38,8 @@ from effactor_interpreters.durable.sql.run_formats import (
 )
 from effactor_interpreters.durable.sql.run_ownership import REPAIRED
 from effactor_interpreters.durable.sql.statuses import OF_LAST_EVENT
-from effactor_interpreters.storage.transactions import execute
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
-
-    from effactor_interpreters.storage.database import Database
-    from effactor_interpreters.storage.transactions import Transaction
+from effactor_interpreters.storage.database import Database
+from effactor_interpreters.storage.transactions import Transaction, execute
 
 GROUPED_RUNS: Final = 1_000
 """How many runs of each state we group by cause. We take the newest runs."""

@@ -3,23 +3,16 @@
 The list of runs and the page of one run both ask here, so they name the same step.
 """
 
-from __future__ import annotations
-
 import math
+from collections.abc import Mapping
 from string import digits
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from effactor_interpreters.durable.machine.positions import PAUSE
 from effactor_interpreters.durable.performing.run_steps import RETURN_PERMIT
 from effactor_interpreters.durable.records.damage import readable, waits_in
-from effactor_interpreters.durable.records.events import FAILED
-from effactor_interpreters.storage.transactions import execute_many
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from effactor_interpreters.durable.records.events import RunWait
-    from effactor_interpreters.storage.transactions import Transaction
+from effactor_interpreters.durable.records.events import FAILED, RunWait
+from effactor_interpreters.storage.transactions import Transaction, execute_many
 
 SEARCHED_EVENTS: Final = 200
 """How many of a run's last events we search for its failed step, or for its cancellation."""

@@ -1,7 +1,5 @@
 """`RunHistory`: a run as a text, and as a picture for notebooks."""
 
-from __future__ import annotations
-
 from importlib import import_module
 from importlib.util import find_spec
 from typing import Final, final, override

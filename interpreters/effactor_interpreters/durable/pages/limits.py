@@ -1,15 +1,11 @@
 """The limits that are in use: who holds their permits, and who has waited longest."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from effactor_interpreters.durable.pages.queries import PAGE_SIZE, select
 from effactor_interpreters.durable.records.damage import readable
 from effactor_interpreters.durable.sql.statuses import ChildRun
-
-if TYPE_CHECKING:
-    from effactor_interpreters.storage.database import Database
+from effactor_interpreters.storage.database import Database
 
 _LISTED_HOLDERS: Final = 8
 # An application may have one limit per user, so we list only the limits with the longest queues.

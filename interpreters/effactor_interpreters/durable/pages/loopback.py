@@ -11,19 +11,17 @@ Rejected: a cookie. Browsers send it to all ports of a host, and so to other use
 https://www.rfc-editor.org/rfc/rfc6265#section-8.5
 """
 
-from __future__ import annotations
-
 import hmac
 import secrets
 from typing import TYPE_CHECKING, Final, final
 
 from starlette.requests import Request
+from starlette.responses import Response
 from starlette.routing import Mount, Router
 
 from effactor_interpreters.durable.pages.site import error_page, style_sheet_response
 
 if TYPE_CHECKING:
-    from starlette.responses import Response
     from starlette.types import ASGIApp, Receive, Scope, Send
 
 HOST: Final = "127.0.0.1"

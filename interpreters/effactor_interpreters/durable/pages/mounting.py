@@ -1,7 +1,5 @@
 """`ui`: the web page of a `Durable`, as an application to mount."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from importlib import import_module
 from typing import Any, Literal

@@ -1,11 +1,9 @@
 """`RunView`: the data for the web page of a single run."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from effactor._internal.quoting import quoted, redacted
 from effactor.programs._errors import RunStuck
@@ -22,6 +20,7 @@ from effactor_interpreters.durable.pages.failed_steps import (
 from effactor_interpreters.durable.pages.queries import select
 from effactor_interpreters.durable.pages.replicas import is_alive
 from effactor_interpreters.durable.pages.rounds import read_rounds
+from effactor_interpreters.durable.pages.timeline import ShadedGap, TimelineRow
 from effactor_interpreters.durable.pages.value_trees import ValueTree, argument_trees, stored_tree
 from effactor_interpreters.durable.performing.run_steps import signal_text
 from effactor_interpreters.durable.records.damage import (
@@ -52,11 +51,8 @@ from effactor_interpreters.durable.sql.run_formats import (
 )
 from effactor_interpreters.durable.sql.run_ownership import REPAIRED
 from effactor_interpreters.storage import checkpoints
+from effactor_interpreters.storage.database import Database
 from effactor_interpreters.storage.transactions import as_text
-
-if TYPE_CHECKING:
-    from effactor_interpreters.durable.pages.timeline import ShadedGap, TimelineRow
-    from effactor_interpreters.storage.database import Database
 
 EVENTS_PER_PAGE: Final = 200
 _LONGEST_BODY: Final = 2_000  # in characters; a longer value is read only when the user opens it

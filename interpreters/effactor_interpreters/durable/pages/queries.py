@@ -1,17 +1,13 @@
 """Database helpers that all views share."""
 
-from __future__ import annotations
-
+from collections.abc import Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from effactor_interpreters.storage.transactions import execute
+from effactor_interpreters.storage.transactions import Row, execute
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
-
     from effactor_interpreters.storage.database import Database
-    from effactor_interpreters.storage.transactions import Row
 
 PAGE_SIZE: Final = 25
 """How many rows a list shows per page."""

@@ -4,8 +4,6 @@ Invariant: each text that a template prints is redacted and escaped. Only the ru
 URLs and forms are not redacted, because the page could not work otherwise.
 """
 
-from __future__ import annotations
-
 from functools import cache, partial
 from importlib.resources import files
 from typing import Any, Final

@@ -1,16 +1,12 @@
 """The replicas: the processes that perform the runs of a database."""
 
-from __future__ import annotations
-
 import math
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from effactor_interpreters.durable.pages.queries import select
+from effactor_interpreters.storage.database import Database
 from effactor_interpreters.storage.sqlite.database import SqliteDatabase
-
-if TYPE_CHECKING:
-    from effactor_interpreters.storage.database import Database
-    from effactor_interpreters.storage.transactions import Row
+from effactor_interpreters.storage.transactions import Row
 
 _READ_REPLICAS: Final = """
     SELECT name, expires - {NOW}, (SELECT count(*) FROM effactor_runs WHERE owner = name),

@@ -3,20 +3,15 @@
 A later round replaces the run, but these counts remain.
 """
 
-from __future__ import annotations
-
 from functools import partial
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from effactor_interpreters.durable.pages.queries import select
 from effactor_interpreters.durable.records.damage import readable
 from effactor_interpreters.durable.sql import id_search
 from effactor_interpreters.durable.sql.statuses import READ_ROUNDS, RoundsOfId
-from effactor_interpreters.storage.transactions import execute, execute_many
-
-if TYPE_CHECKING:
-    from effactor_interpreters.storage.database import Database
-    from effactor_interpreters.storage.transactions import Transaction
+from effactor_interpreters.storage.database import Database
+from effactor_interpreters.storage.transactions import Transaction, execute, execute_many
 
 # We want the query planner to use the index of failed rounds. So we write the program filter in a
 # form that cannot use any other index. An index hint can replace this trick if SQLite and Postgres

@@ -8,37 +8,36 @@ Invariants:
   address again, and so gets the same form.
 """
 
-from __future__ import annotations
-
 import asyncio
 from dataclasses import dataclass, field
 from functools import partial
-from typing import TYPE_CHECKING, Final, Literal, TypeAlias, final
+from typing import Final, Literal, final
 
 from starlette.exceptions import HTTPException
-from starlette.responses import RedirectResponse
+from starlette.requests import Request
+from starlette.responses import RedirectResponse, Response
+from starlette.routing import Route
 
 from effactor._internal.quoting import quoted, redacted
 from effactor_interpreters.durable.pages import actions, run_list
 from effactor_interpreters.durable.pages.actions import VERBS, ActionPreview, Verb
-from effactor_interpreters.durable.pages.causes import read_group
+from effactor_interpreters.durable.pages.causes import RunInList, read_group
 from effactor_interpreters.durable.pages.one_run import open_waits, read_run
 from effactor_interpreters.durable.pages.queries import select
 from effactor_interpreters.durable.pages.rendering import address
 from effactor_interpreters.durable.pages.replicas import read_replicas
-from effactor_interpreters.durable.pages.site import HEADERS, LARGEST_NUMBER, LOG, PostedForms
+from effactor_interpreters.durable.pages.site import (
+    HEADERS,
+    LARGEST_NUMBER,
+    LOG,
+    Form,
+    PostedForms,
+    Site,
+)
 from effactor_interpreters.durable.sql import routing
 from effactor_interpreters.storage.errors import StoreFailed
 
-if TYPE_CHECKING:
-    from starlette.requests import Request
-    from starlette.responses import Response
-    from starlette.routing import Route
-
-    from effactor_interpreters.durable.pages.causes import RunInList
-    from effactor_interpreters.durable.pages.site import Form, Site
-
-_Change: TypeAlias = Verb | Literal["signal"]
+type _Change = Verb | Literal["signal"]
 
 _LISTED_RUNS: Final = 100
 # After an action we wait for up to a second, so that the page shows the state to which it has led.

@@ -1,9 +1,7 @@
 """The list of runs: stuck runs first, and newest first within each state."""
 
-from __future__ import annotations
-
 from functools import partial
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from effactor_interpreters.durable.pages.causes import LIST_COLUMNS, RunInList, read_runs
 from effactor_interpreters.durable.pages.queries import PAGE_SIZE, select
@@ -12,11 +10,8 @@ from effactor_interpreters.durable.records.events import State
 from effactor_interpreters.durable.sql import id_search
 from effactor_interpreters.durable.sql.routing import WITH_QUEUES
 from effactor_interpreters.durable.sql.statuses import AS_CHILDREN_BEGAN
-from effactor_interpreters.storage.transactions import execute
-
-if TYPE_CHECKING:
-    from effactor_interpreters.storage.database import Database
-    from effactor_interpreters.storage.transactions import Transaction
+from effactor_interpreters.storage.database import Database
+from effactor_interpreters.storage.transactions import Transaction, execute
 
 STATES: Final = ("stuck", "failed", "running", "succeeded", "cancelled")
 """The states, in the order in which the list shows them."""

@@ -6,18 +6,14 @@ Rejected: a table of schedules, which would need a migration of each existing da
 searching all unfinished runs, of which there may be hundreds of thousands.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from effactor_interpreters.durable.pages.one_run import RunRow, open_waits, read_record
 from effactor_interpreters.durable.pages.queries import select
 from effactor_interpreters.durable.records.damage import is_time, reaction_in, readable
 from effactor_interpreters.durable.records.events import CRON
 from effactor_interpreters.durable.sql.statuses import ChildRun
-
-if TYPE_CHECKING:
-    from effactor_interpreters.storage.database import Database
+from effactor_interpreters.storage.database import Database
 
 SEARCHED_RUNS: Final = 20
 """How many of the oldest runs we examine for each program and state."""

@@ -1,7 +1,5 @@
 """Read the JSON that an operator types as the value of a signal, on the page or in a command."""
 
-from __future__ import annotations
-
 import json
 import math
 from typing import Final, NoReturn

@@ -7,8 +7,6 @@ Invariants:
 * Each response has `HEADERS`, which forbid scripts, other hosts and framing.
 """
 
-from __future__ import annotations
-
 import asyncio
 import inspect
 from collections.abc import Awaitable, Callable
@@ -36,12 +34,12 @@ if TYPE_CHECKING:
     from effactor_interpreters.durable.interpreter import Durable
     from effactor_interpreters.durable.sql.engine import SqlEngine
 
-Action: TypeAlias = Literal[
+Action: TypeAlias = Literal[  # noqa: UP040
     "view", "signal", "resume", "fail", "cancel", "terminate", "retry", "discard"
 ]
-Allow: TypeAlias = Callable[[Request, Action], Awaitable[str | None] | str | None]
-Form: TypeAlias = list[tuple[str, str]]
-_Endpoint: TypeAlias = Callable[[Request], Awaitable[Response]]
+type Allow = Callable[[Request, Action], Awaitable[str | None] | str | None]
+type Form = list[tuple[str, str]]
+type _Endpoint = Callable[[Request], Awaitable[Response]]
 
 HEADERS: Final = {
     "Content-Security-Policy": (

@@ -3,12 +3,11 @@
 An event marks the end of a step or wait. Its start is recorded in an earlier event's reaction.
 """
 
-from __future__ import annotations
-
 import json
 import math
 import re
 from bisect import bisect_left
+from collections.abc import Container, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from itertools import pairwise
@@ -30,7 +29,9 @@ from effactor_interpreters.durable.records.events import (
     RESUMED,
     SUCCEEDED,
     JournalEntry,
+    JournalEvent,
     Reaction,
+    RunWait,
     TimeoutRank,
     duration_in_description,
     is_success,
@@ -44,9 +45,6 @@ from effactor_interpreters.durable.records.shown_signals import (
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Container, Iterable, Mapping, Sequence
-
-    from effactor_interpreters.durable.records.events import JournalEvent, RunWait
     from effactor_interpreters.durable.sql.marks import Mark
 
 _MIN_SHADED_SECONDS: Final = 2.0  # an idle period of at least this many seconds is shaded

@@ -1,7 +1,5 @@
 """Format durations and times for the web UI."""
 
-from __future__ import annotations
-
 from typing import Final, NamedTuple
 
 from effactor._internal.unix_time import utc_datetime

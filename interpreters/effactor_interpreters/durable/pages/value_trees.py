@@ -7,8 +7,6 @@ Invariants:
   expanded: a pattern such as `card='...'` would not match the field alone.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from contextlib import suppress

@@ -10,20 +10,14 @@ They can go once asyncio shows what a task waits for. Its call graph shows only 
 https://github.com/python/cpython/blob/v3.14.8/Lib/asyncio/tasks.py
 """
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Container, Iterator
 from enum import IntEnum
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
-from effactor._steps.scopes import current_scope
+from effactor._steps.executions import ScopeExecution
+from effactor._steps.scopes import KeyScope, current_scope
 from effactor_interpreters.fibers.diagnosis.source_lines import frames_of
-
-if TYPE_CHECKING:
-    from collections.abc import Container, Iterator
-
-    from effactor._steps.executions import ScopeExecution
-    from effactor._steps.scopes import KeyScope
 
 _LONGEST_CHAIN: Final = 100  # how many tasks we follow; tasks may await each other in a cycle
 _MODULES_THAT_SYNCHRONIZE: Final = {"asyncio.locks", "asyncio.queues", "asyncio.taskgroups"}

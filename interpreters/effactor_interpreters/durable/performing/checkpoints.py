@@ -19,20 +19,20 @@ Invariants:
 * A step with `has_other_digest` makes no checkpoint until an operator has resumed its run.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
+from collections.abc import Awaitable, Callable
 from functools import partial
 from itertools import islice
-from typing import TYPE_CHECKING, Any, Final, NoReturn, Protocol, TypeVar, final
+from typing import TYPE_CHECKING, Any, Final, NoReturn, Protocol, final
 
 from effactor._internal.quoting import quoted
 from effactor._internal.shown_errors import get_logger
 from effactor._steps.begun_calls import some_of
-from effactor._steps.checkpoints import CheckpointId
+from effactor._steps.checkpoints import CheckpointId, RepetitionCheck
 from effactor._steps.progress import ProgressAttempt
-from effactor.programs._exits import Succeeded
+from effactor._steps.scopes import KeyScope
+from effactor.programs._exits import Exit, Succeeded
 from effactor.topics._errors import Undecodable, Unencodable
 from effactor_interpreters.durable.performing.first_calls import FirstCalls
 from effactor_interpreters.durable.performing.unreached_calls import UnreachedCalls
@@ -46,19 +46,13 @@ from effactor_interpreters.storage.checkpoints import (
 from effactor_interpreters.storage.database import UnsupportedCharacter
 from effactor_interpreters.storage.errors import StoreFailed
 from effactor_interpreters.storage.transactions import as_text
+from effactor_interpreters.storage.values import Values
 from effactor_interpreters.storage.values.digests import hashed
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
-
-    from effactor._steps.checkpoints import RepetitionCheck
-    from effactor._steps.scopes import KeyScope
-    from effactor.programs._exits import Exit
     from effactor_interpreters.durable.records.steps import DurableStep, JournalName
     from effactor_interpreters.runtime.state.system import System
-    from effactor_interpreters.storage.values import Values
 
-A = TypeVar("A")
 
 _LOG: Final = get_logger("effactor.durable")
 # The maximum size of an encoded checkpoint. It is higher than the limit for a step's result,
@@ -458,7 +452,7 @@ class StepCheckpoints:
         except Undecodable as error:
             self._stop(StepStuck(f"{self._describe(checkpoint)} cannot be read: {error}"))
 
-    async def _retrying(self, action: Callable[[], Awaitable[A]]) -> A:
+    async def _retrying[A](self, action: Callable[[], Awaitable[A]]) -> A:
         is_first = True
         while True:
             try:

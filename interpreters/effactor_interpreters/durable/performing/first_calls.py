@@ -23,9 +23,8 @@ Invariants:
 * The check never waits for another task.
 """
 
-from __future__ import annotations
-
 import sys
+from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import is_dataclass
 from typing import TYPE_CHECKING, Any, cast, final
@@ -34,7 +33,9 @@ from effactor._internal.attributes import variables_of
 from effactor._internal.quoting import quoted
 from effactor._steps.begun_calls import some_of
 from effactor._steps.checkpoints import CheckpointId, agent_run_of
-from effactor.programs._exits import Succeeded
+from effactor._steps.executions import ScopeExecution
+from effactor._steps.scopes import KeyScope
+from effactor.programs._exits import Exit, Succeeded
 from effactor.topics._errors import Unencodable
 from effactor_interpreters.durable.performing.awaited_tasks import (
     has_concurrent_tasks,
@@ -42,11 +43,6 @@ from effactor_interpreters.durable.performing.awaited_tasks import (
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
-
-    from effactor._steps.executions import ScopeExecution
-    from effactor._steps.scopes import KeyScope
-    from effactor.programs._exits import Exit
     from effactor_interpreters.durable.performing.checkpoints import StepCheckpoints
 
 

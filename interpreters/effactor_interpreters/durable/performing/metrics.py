@@ -11,8 +11,7 @@ Invariants:
 * The series of a program begin at 0 before its first run, so that the first increase can be seen.
 """
 
-from __future__ import annotations
-
+from collections.abc import Generator, Iterable
 from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, final, override
@@ -23,7 +22,7 @@ from effactor.actors._ask_tell_stop import Ask, AskEphemeral, Tell
 from effactor.programs._call import Call
 from effactor.programs._effects import Perform
 from effactor.programs._errors import Timeout
-from effactor.programs._exits import Died, FailedWith, Succeeded
+from effactor.programs._exits import Died, Exit, FailedWith, Succeeded
 from effactor.programs._names import name_of_function
 from effactor.programs._structure import in_words
 from effactor.topics._operations import Publish
@@ -31,9 +30,6 @@ from effactor_interpreters.fibers.context.spans import error_type_of
 from effactor_interpreters.runtime.state.parts import Instruments, Part, Reading
 
 if TYPE_CHECKING:
-    from collections.abc import Generator, Iterable
-
-    from effactor.programs._exits import Exit
     from effactor_interpreters.runtime.state.system import System
 
 _STARTED: Final = "effactor.runs.started"

@@ -23,19 +23,15 @@ The latest step or `resize` call sets the size. Rejected: making the size part o
 deployment, the limit would then allow the sum of the old size and the new size.
 """
 
-from __future__ import annotations
-
+from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from effactor_interpreters.durable.records.damage import is_time
-from effactor_interpreters.storage.transactions import execute, execute_many
+from effactor_interpreters.storage.transactions import Transaction, execute, execute_many
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
-
     from effactor.coordination._limit import Limit
-    from effactor_interpreters.storage.transactions import Transaction
 
 _IMMEDIATELY: Final = 0.0  # the `usable_at` time of a permit that can be used immediately
 _FORGOTTEN_FOR_EACH_NEW_RATE: Final = 10

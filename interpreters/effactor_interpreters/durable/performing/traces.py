@@ -14,26 +14,22 @@ Invariants:
 * A trace that cannot be read is left out. It never makes a run stuck.
 """
 
-from __future__ import annotations
-
 from collections import deque
+from collections.abc import Generator
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Final, TypeAlias, final
+from typing import TYPE_CHECKING, Final, final
 
 from effactor._internal.context_managers import contextmanager
-from effactor_interpreters.durable.records.events import comes_before, to_json
+from effactor_interpreters.durable.records.events import JournalEvent, comes_before, to_json
 from effactor_interpreters.durable.records.signal_marks import KEY_HEADER, START_HEADER
 from effactor_interpreters.durable.records.signal_secrets import SECRET_HEADER, headers_in
 from effactor_interpreters.fibers.context.spans import CurrentSpan
 
 if TYPE_CHECKING:
-    from collections.abc import Generator
-
-    from effactor_interpreters.durable.records.events import JournalEvent
     from effactor_interpreters.fibers.context.propagation import Carrier
     from effactor_interpreters.fibers.context.variables import Carried
 
-TraceHeaders: TypeAlias = dict[str, str]
+type TraceHeaders = dict[str, str]
 
 _LINKS: Final = "effactor-links"
 # The maximum number of span links per step. On Temporal, they add to the size of its payload.

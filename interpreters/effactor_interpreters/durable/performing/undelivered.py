@@ -1,7 +1,6 @@
 """Makes dead letters of the messages that were stored for an inbox, but will never be received."""
 
-from __future__ import annotations
-
+from collections.abc import Iterable
 from typing import TYPE_CHECKING, Final, final
 
 from effactor.actors._addresses import InboxAddress
@@ -9,12 +8,10 @@ from effactor.programs._signals import INBOX_SIGNAL
 from effactor.topics._errors import Undecodable
 from effactor_interpreters.runtime.actors.inboxes import _ENDED
 from effactor_interpreters.runtime.state.dead_letters import NO_READER
+from effactor_interpreters.runtime.state.system import System
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
-
     from effactor_interpreters.durable.records.inbox_messages import StoredMessage
-    from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.storage.values import Values
 
 _REMEMBERED: Final = 10_000

@@ -42,23 +42,19 @@ Rejected: letting a loop continue in another order. Before the call, that looks 
 argument that a deployment has changed.
 """
 
-from __future__ import annotations
-
 import asyncio
 import sys
 from typing import TYPE_CHECKING, Any, Final, final
 
 from effactor._internal.quoting import quoted
-from effactor._steps.checkpoints import agent_run_of
+from effactor._steps.checkpoints import CheckpointId, agent_run_of
+from effactor._steps.executions import ScopeExecution
 from effactor._steps.expected_calls import ExpectedCalls, agent_run_as_call, is_agent_run
-from effactor.programs._exits import Succeeded
+from effactor._steps.scopes import KeyScope
+from effactor.programs._exits import Exit, Succeeded
 from effactor_interpreters.durable.performing.awaited_tasks import Activity, activity_of
 
 if TYPE_CHECKING:
-    from effactor._steps.checkpoints import CheckpointId
-    from effactor._steps.executions import ScopeExecution
-    from effactor._steps.scopes import KeyScope
-    from effactor.programs._exits import Exit
     from effactor_interpreters.durable.performing.checkpoints import StepCheckpoints
 
 _POLL_SECONDS: Final = 0.05

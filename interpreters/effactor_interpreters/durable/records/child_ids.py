@@ -1,7 +1,5 @@
 """The ids of the runs that `free_run_child` and `free_start` start."""
 
-from __future__ import annotations
-
 from hashlib import blake2b
 from typing import Final
 

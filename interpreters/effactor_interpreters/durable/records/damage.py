@@ -10,18 +10,15 @@ Invariants:
 * Displaying a run never fails because of a stored value.
 """
 
-from __future__ import annotations
-
 import json
+from collections.abc import Callable
 from functools import cache
 from types import NoneType, UnionType
 from typing import (
-    TYPE_CHECKING,
     Any,
     Final,
     Literal,
     NamedTuple,
-    TypeVar,
     Union,
     get_args,
     get_origin,
@@ -40,11 +37,6 @@ from effactor_interpreters.durable.records.events import (
 )
 from effactor_interpreters.storage.records import record_from
 from effactor_interpreters.storage.transactions import as_text
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-R = TypeVar("R", bound=NamedTuple)
 
 LARGEST_COUNT: Final = 2**62
 """The largest valid counter. It is low enough that incrementing cannot overflow a 64-bit column."""
@@ -77,7 +69,7 @@ def damaged_fields(record: NamedTuple) -> list[str]:
     return [name for name, fits in checks.items() if not fits(getattr(record, name))]
 
 
-def readable(record: R) -> R:
+def readable[R: NamedTuple](record: R) -> R:
     """Return a record with a placeholder for each damaged field. An unknown state is "stuck"."""
     damaged = damaged_fields(record)
     if not damaged:
@@ -143,7 +135,7 @@ def difference_in(text: Any) -> StoredDifference | None:
     return None if damaged_fields(difference) else difference
 
 
-def record_in(cls: type[R], text: str) -> R | None:
+def record_in[R: NamedTuple](cls: type[R], text: str) -> R | None:
     """Decode a JSON list into a *cls*, with placeholders for damaged fields.
 
     Return None if *text* does not have the right shape.

@@ -5,8 +5,6 @@ These records and their JSON are a file format: tests/durable/journals has a fil
 their field names. storage/records.py explains how a later release adds a field.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterable

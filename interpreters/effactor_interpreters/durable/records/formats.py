@@ -20,24 +20,18 @@ Rejected:
   for a round, and a worker of an earlier release may be the one that creates its run.
 """
 
-from __future__ import annotations
-
 import re
+from collections.abc import Iterable
 from dataclasses import dataclass, fields
-from typing import TYPE_CHECKING, Final, override
+from typing import Final, override
 
 from effactor._internal.errors import EffactorError
 from effactor._internal.quoting import quoted
 from effactor.actors._addresses import INBOX_SCHEME
 from effactor.programs._signals import INBOX_SIGNAL
-from effactor_interpreters.durable.records.events import to_json
+from effactor_interpreters.durable.records.events import JournalEvent, to_json
 from effactor_interpreters.storage.schema import this_release
 from effactor_interpreters.storage.values.class_names import GENERIC, UNLISTED
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-
-    from effactor_interpreters.durable.records.events import JournalEvent
 
 FIRST_FORMAT: Final = 6
 """The format of the first release. Its calls record no format."""

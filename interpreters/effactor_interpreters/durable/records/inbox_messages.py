@@ -11,21 +11,15 @@ Rejected: the keys of users' signals. They outlast `Again` and rounds, so on SQL
 leave a row behind, and on Temporal it would push out the key of a user's signal.
 """
 
-from __future__ import annotations
-
 import re
+from collections.abc import Iterable, Sequence
 from hashlib import blake2b
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from effactor.programs._signals import INBOX_SIGNAL
 from effactor_interpreters.durable.records.damage import reaction_in
-from effactor_interpreters.durable.records.events import to_json
+from effactor_interpreters.durable.records.events import JournalEvent, to_json
 from effactor_interpreters.durable.records.run_secrets import derived
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence
-
-    from effactor_interpreters.durable.records.events import JournalEvent
 
 _KEY_HEADER: Final = "effactor-message"
 _KEY_DIGEST_BYTES: Final = 12

@@ -1,7 +1,5 @@
 """Format the traceback that a run stores and shows: short, and without secrets."""
 
-from __future__ import annotations
-
 from traceback import TracebackException
 from typing import Final
 

@@ -3,8 +3,6 @@
 A run may stay in memory for weeks, and most runs never need a copy. So the events are compressed.
 """
 
-from __future__ import annotations
-
 import json
 import zlib
 from typing import Final, final

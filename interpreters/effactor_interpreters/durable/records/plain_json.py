@@ -4,8 +4,6 @@ The JSON is only for display, and cannot be decoded again. Like all our output, 
 fields.
 """
 
-from __future__ import annotations
-
 import math
 from collections import deque
 from datetime import date, time, timedelta
@@ -79,5 +77,5 @@ class _WrittenAsPlainJson:
         return {"type": "any", "serialization": serialization}
 
 
-StoredValue: TypeAlias = Annotated[Any, _WrittenAsPlainJson()]
+StoredValue: TypeAlias = Annotated[Any, _WrittenAsPlainJson()]  # noqa: UP040
 """Any value that can be stored."""

@@ -1,11 +1,9 @@
 """The programs that may run durably, and how a call is stored as a name and arguments."""
 
-from __future__ import annotations
-
 import inspect
 import json
 import re
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from functools import partial
 from types import CodeType, FunctionType
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol, final
@@ -17,7 +15,8 @@ from effactor._internal.lazy_imports import resolving
 from effactor._internal.module_names import importable_module
 from effactor._internal.quoting import class_of, hiding_text, outlined, quoted
 from effactor.actors._run_inbox import INBOX_REFUSAL
-from effactor.programs._program import Block, Handle
+from effactor.programs._effects import Table
+from effactor.programs._program import Block, Handle, Program
 from effactor.programs._runs import other_start_error
 from effactor.programs._structure import function_behind, function_name, is_program, require_program
 from effactor.topics._errors import Undecodable, Unencodable, unencodable_as
@@ -25,17 +24,13 @@ from effactor_interpreters.durable.records import formats
 from effactor_interpreters.durable.records.events import without_text
 from effactor_interpreters.durable.records.run_secrets import first_secret, without_secret
 from effactor_interpreters.storage.django_databases import has_django_app, unless_django_app
+from effactor_interpreters.storage.values import Values
 from effactor_interpreters.storage.values.digests import hashed, is_same_digest
 from effactor_interpreters.storage.values.vocabulary import MAX_BYTES
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
     from effactor.coordination._handle import CoordinationHandle
-    from effactor.programs._effects import Table
-    from effactor.programs._program import Program
     from effactor_interpreters.storage.outbox.message_secrets import IdSource
-    from effactor_interpreters.storage.values import Values
 
 
 _CLEANUP: Final = "cleanup"

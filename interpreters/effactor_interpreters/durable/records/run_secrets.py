@@ -16,8 +16,6 @@ Rejected: a new secret from the operating system for a child or after `Again`. A
 the same call again, also inside a Temporal workflow.
 """
 
-from __future__ import annotations
-
 import re
 from hashlib import blake2b
 from typing import TYPE_CHECKING, Final

@@ -5,8 +5,6 @@ type. So we show the value as a wait has received it, after its conversion. Of a
 or that was set aside, we show only the size.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from effactor.programs._signals import is_reserved

@@ -1,7 +1,5 @@
 """The error for a signal that would be confirmed, and then given to the wrong call."""
 
-from __future__ import annotations
-
 from effactor._internal.quoting import quoted
 
 

@@ -4,8 +4,6 @@ Like its secret, each mark is one more entry in the signal's link, so it moves w
 between the inbox and the journal. A signal that a process of format 6 has stored has no marks.
 """
 
-from __future__ import annotations
-
 import re
 from typing import Final, NamedTuple
 

@@ -4,8 +4,6 @@ It is one more entry in the JSON object with the signal's tracing headers, its *
 with the signal between the inbox and the journal. Nothing displays a link.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from typing import Any, Final, NamedTuple

@@ -1,7 +1,5 @@
 """Errors for a step that the current code cannot complete."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Self
 
 if TYPE_CHECKING:

@@ -1,12 +1,11 @@
 """Steps: the operations whose outcomes are stored, and how a replay recognizes the same step."""
 
-from __future__ import annotations
-
 import inspect
 import sys
+from collections.abc import Callable
 from functools import partial
 from types import FunctionType, NoneType
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast, override
+from typing import Any, Final, NamedTuple, cast, override
 
 from effactor._internal.fields import fields
 from effactor._internal.lazy_annotations import cached_signature
@@ -16,16 +15,12 @@ from effactor.actors._methods import is_method_message
 from effactor.actors._spawn_join_watch import Join, Lookup
 from effactor.programs._call import Call, is_transaction
 from effactor.programs._effects import Perform
+from effactor.programs._operation import Operation
+from effactor.programs._program import Block
 from effactor.topics._operations import Publish, Subscribers
 from effactor_interpreters.durable.records.formats import CURRENT_RULES, RunRules
 from effactor_interpreters.fibers.fiber import describe_without_text
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor.programs._operation import Operation
-    from effactor.programs._program import Block
-    from effactor_interpreters.storage.values import Values
+from effactor_interpreters.storage.values import Values
 
 _ARGUMENTS_WIDTH: Final = 2000  # how many characters of a step's arguments we keep for display
 _SHOWN_ARGUMENTS: Final = 20

@@ -1,7 +1,5 @@
 """`WarnedRuns`: lets a process log a warning only once for each run."""
 
-from __future__ import annotations
-
 from typing import Final, final
 
 _REMEMBERED_RUNS: Final = 10_000

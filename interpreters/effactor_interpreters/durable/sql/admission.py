@@ -10,10 +10,9 @@ Invariants:
 * An `error` quotes no argument and no value, because it is also written to the log.
 """
 
-from __future__ import annotations
-
 import json
-from typing import TYPE_CHECKING, Final, NamedTuple
+from collections.abc import Iterable, Sequence
+from typing import Final, NamedTuple
 
 from effactor._internal.quoting import quoted
 from effactor_interpreters.durable.performing.performer import LOG
@@ -33,12 +32,7 @@ from effactor_interpreters.durable.sql import (
 from effactor_interpreters.durable.sql.inbox import NewItem
 from effactor_interpreters.durable.sql.run_formats import IS_READABLE
 from effactor_interpreters.storage.schema import REQUEST_COLUMNS
-from effactor_interpreters.storage.transactions import execute
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence
-
-    from effactor_interpreters.storage.transactions import Row, Transaction
+from effactor_interpreters.storage.transactions import Row, Transaction, execute
 
 BATCH_SIZE: Final = 100
 """How many requests one transaction admits at most."""

@@ -12,24 +12,18 @@ Invariants:
   and its parent must not wait for a worker that is missing or has a long backlog.
 """
 
-from __future__ import annotations
-
+from collections.abc import Sequence
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from effactor_interpreters.durable.performing.run_steps import exit_signal
+from effactor_interpreters.durable.performing.run_steps import RunToStart, exit_signal
 from effactor_interpreters.durable.records.inbox_messages import StoredMessage, is_for_inbox
 from effactor_interpreters.durable.sql import commands, inbox, inbox_messages, journal
-from effactor_interpreters.durable.sql.inbox import NewItem
+from effactor_interpreters.durable.sql.inbox import NewItem, StoredItem
 from effactor_interpreters.durable.sql.run_ownership import HAS_NEVER_BEGUN
-from effactor_interpreters.storage.transactions import execute, execute_many
+from effactor_interpreters.storage.transactions import Transaction, execute, execute_many
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
-
     from effactor_interpreters.durable.machine.state_machine import Ending
-    from effactor_interpreters.durable.performing.run_steps import RunToStart
-    from effactor_interpreters.durable.sql.inbox import StoredItem
-    from effactor_interpreters.storage.transactions import Transaction
 
 _INSERT_CHILD: Final = """
     INSERT INTO effactor_children (child, parent, step, is_awaited) VALUES ($1, $2, $3, $4)

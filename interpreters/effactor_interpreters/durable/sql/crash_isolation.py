@@ -11,25 +11,20 @@ the highest count go first, in smaller groups. Soon a single run has the highest
 becomes stuck at `MAX_ATTRIBUTED_CRASHES`.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
+from collections.abc import Iterator
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, Final, NamedTuple, final
+from typing import Final, NamedTuple, final
 
 from effactor_interpreters.durable.performing.performer import LOG
 from effactor_interpreters.durable.sql import run_ownership
 from effactor_interpreters.durable.sql.polling import wait_for_event
+from effactor_interpreters.durable.sql.run_ownership import Claim
+from effactor_interpreters.runtime.state.world import World
+from effactor_interpreters.storage.database import Database
 from effactor_interpreters.storage.errors import StoreFailed
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from effactor_interpreters.durable.sql.run_ownership import Claim
-    from effactor_interpreters.runtime.state.world import World
-    from effactor_interpreters.storage.database import Database
 
 SUSPECT_CRASHES: Final = 3
 MAX_ATTRIBUTED_CRASHES: Final = 7

@@ -15,19 +15,20 @@ Invariants:
   breaks any remaining deadlock, for example with `terminate`, and the transaction is retried.
 """
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Iterable
 from dataclasses import dataclass, field
 from functools import partial
 from itertools import islice
 from typing import TYPE_CHECKING, Final, NamedTuple, final
 
+from effactor.coordination._limit import Limit
 from effactor.programs._exits import Interrupted
 from effactor.programs._runs import id_taken_error, other_call_error
 from effactor_interpreters.durable.machine.own_permits import QueuedTicket, own_waits
 from effactor_interpreters.durable.machine.state_machine import TERMINATED, Ending
 from effactor_interpreters.durable.performing import permits
+from effactor_interpreters.durable.performing.performer import StepOutcome
 from effactor_interpreters.durable.performing.run_steps import (
     CancelRun,
     PermitStep,
@@ -41,26 +42,20 @@ from effactor_interpreters.durable.performing.run_steps import (
     succeeded,
     taken,
 )
+from effactor_interpreters.durable.records.programs import Programs
+from effactor_interpreters.durable.records.steps import DurableStep
 from effactor_interpreters.durable.sql import children, commands, inbox, rounds
 from effactor_interpreters.durable.sql.children import ChildStart
-from effactor_interpreters.durable.sql.inbox import NewItem
+from effactor_interpreters.durable.sql.inbox import NewItem, StoredItem
 from effactor_interpreters.durable.sql.run_formats import (
     require_readable,
 )
 from effactor_interpreters.durable.sql.run_ownership import DUE, ENDED, LostRun, Ownership
-from effactor_interpreters.storage.transactions import execute, execute_many
+from effactor_interpreters.storage.transactions import Transaction, execute, execute_many
+from effactor_interpreters.storage.values import Values
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
-
-    from effactor.coordination._limit import Limit
-    from effactor_interpreters.durable.performing.performer import StepOutcome
-    from effactor_interpreters.durable.records.programs import Programs
-    from effactor_interpreters.durable.records.steps import DurableStep
-    from effactor_interpreters.durable.sql.inbox import StoredItem
     from effactor_interpreters.durable.sql.replica import Replica
-    from effactor_interpreters.storage.transactions import Transaction
-    from effactor_interpreters.storage.values import Values
 
 _STEPS_PER_COMMIT: Final = 50
 # Reads a run's owner, and locks the row so that the owner cannot change. Claims, takeovers and

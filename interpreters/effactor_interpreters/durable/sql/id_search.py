@@ -6,16 +6,10 @@ which is cheaper, because ids often follow the time. So we read a little of both
 until one of them gives the answer. A search thus costs a small multiple of the cheaper way.
 """
 
-from __future__ import annotations
+from collections.abc import Callable, Sequence
+from typing import Final, NamedTuple
 
-from typing import TYPE_CHECKING, Final, NamedTuple
-
-from effactor_interpreters.storage.transactions import execute
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-
-    from effactor_interpreters.storage.transactions import Transaction
+from effactor_interpreters.storage.transactions import Transaction, execute
 
 _FIRST_READ: Final = 64
 _GROWTH: Final = 4

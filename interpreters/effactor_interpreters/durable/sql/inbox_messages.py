@@ -6,10 +6,8 @@ neither begins a round nor waits for one.
 Invariant: a message for an inbox that is already closed writes nothing, and wakes no run.
 """
 
-from __future__ import annotations
-
 import re
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from effactor.programs._signals import INBOX_SIGNAL
 from effactor_interpreters.durable.records.damage import readable
@@ -22,10 +20,7 @@ from effactor_interpreters.durable.records.inbox_messages import (
 from effactor_interpreters.durable.sql import inbox
 from effactor_interpreters.durable.sql.inbox import DeliveryOutcome, NewItem
 from effactor_interpreters.durable.sql.run_formats import IS_READABLE
-from effactor_interpreters.storage.transactions import execute
-
-if TYPE_CHECKING:
-    from effactor_interpreters.storage.transactions import Transaction
+from effactor_interpreters.storage.transactions import Transaction, execute
 
 # An encoded call is a list that begins with the secret.
 _SECRET_OF_CALL: Final = re.compile(r'\["([^"]+)"')

@@ -19,32 +19,24 @@ Rejected:
 * All database work in this thread. Transactions are generators that use the objects of the loop.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import sys
 import threading
 import time
 from collections import deque
+from collections.abc import Callable, Coroutine
 from contextlib import suppress
 from functools import partial
 from traceback import FrameSummary, format_list, walk_stack
-from typing import TYPE_CHECKING, Any, Final, TypeVar, final, override
+from typing import Any, Final, final, override
 
 from effactor_interpreters.durable.performing.performer import LOG
 from effactor_interpreters.storage.django_databases import where_to_set_option
-from effactor_interpreters.storage.postgres.database import ServerIsFull
-from effactor_interpreters.storage.transactions import execute
+from effactor_interpreters.storage.postgres.database import PostgresDatabase, ServerIsFull
+from effactor_interpreters.storage.transactions import Transaction, execute
 from effactor_interpreters.thread_basics import start_thread_with_loop
 
-if TYPE_CHECKING:
-    from collections.abc import Callable, Coroutine
-
-    from effactor_interpreters.storage.postgres.database import PostgresDatabase
-    from effactor_interpreters.storage.transactions import Transaction
-
-A = TypeVar("A")
 _Lines = tuple[tuple[str, int | None], ...]  # the file and the line number of each frame of a stack
 
 THREAD_NAME: Final = "effactor-lease"
@@ -112,7 +104,7 @@ class LeaseThread:
         await self.run(connect(waits_for_room=True))
         await self._database.read(ping)
 
-    async def run(self, work: Coroutine[Any, Any, A]) -> A:
+    async def run[A](self, work: Coroutine[Any, Any, A]) -> A:
         """Await *work* in the thread."""
         assert self._loop is not None
         return await _await_on(self._loop, work)
@@ -130,7 +122,7 @@ class LeaseThread:
         task.add_done_callback(_report_defect)
         self._tasks.append(task)
 
-    async def write(
+    async def write[A](
         self, make: Callable[[], Transaction[A]], *, is_one_statement: bool = False
     ) -> A:
         """Run a transaction that is safe to repeat."""
@@ -233,7 +225,7 @@ class _Stack:
         return "".join(format_list(self._frames)).rstrip() or "no line: its thread has ended"
 
 
-async def _await_on(loop: asyncio.AbstractEventLoop, work: Coroutine[Any, Any, A]) -> A:
+async def _await_on[A](loop: asyncio.AbstractEventLoop, work: Coroutine[Any, Any, A]) -> A:
     return await asyncio.wrap_future(asyncio.run_coroutine_threadsafe(work, loop))
 
 

@@ -22,20 +22,15 @@ Rejected:
 * Storing the pid of each transaction. That costs each step another commit.
 """
 
-from __future__ import annotations
-
 from functools import partial
-from typing import TYPE_CHECKING, Final, final
+from typing import Final, final
 
 from effactor_interpreters.durable.performing.performer import LOG
 from effactor_interpreters.durable.sql.run_ownership import replica_names
 from effactor_interpreters.durable.transactions.records import HOLDS_LOCK, LOCK_OF_WORKER
-from effactor_interpreters.storage.database import PermissionDenied
+from effactor_interpreters.storage.database import Database, PermissionDenied
 from effactor_interpreters.storage.postgres.sessions import TERMINATE_SESSION
 from effactor_interpreters.storage.transactions import execute
-
-if TYPE_CHECKING:
-    from effactor_interpreters.storage.database import Database
 
 _IS_OF_REPLICA: Final = HOLDS_LOCK.format(LOCK_OF_WORKER.format("$1"))
 _LIST_CONNECTIONS: Final = f"SELECT pid FROM pg_locks WHERE {_IS_OF_REPLICA}"  # noqa: S608 - of constants

@@ -3,18 +3,14 @@
 Marks are not events, because a program cannot see them, and a replay does not need them.
 """
 
-from __future__ import annotations
-
+from collections.abc import Sequence
 from typing import TYPE_CHECKING, Final, Literal, NamedTuple
 
 from effactor_interpreters.durable.records.damage import readable
-from effactor_interpreters.storage.transactions import as_text, execute, execute_many
+from effactor_interpreters.storage.transactions import Transaction, as_text, execute, execute_many
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
-
     from effactor_interpreters.durable.sql.run_ownership import Ownership
-    from effactor_interpreters.storage.transactions import Transaction
 
 _MOST_READ: Final = 100
 # Ignore duplicates, because a commit is retried if its response was lost.

@@ -5,16 +5,13 @@ round that has ended does not count, because the id goes on without it. A key al
 step may send its signal again: see durable/pruning.py.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from effactor_interpreters.durable.sql.run_formats import IS_READABLE
-from effactor_interpreters.storage.transactions import execute
+from effactor_interpreters.storage.transactions import Transaction, execute
 
 if TYPE_CHECKING:
     from effactor_interpreters.durable.pruning import Cutoff
-    from effactor_interpreters.storage.transactions import Transaction
 
 _BATCH_SIZE: Final = 5000  # how many keys one transaction deletes
 

@@ -1,7 +1,5 @@
 """`Poller`: sleeps between two polls of a database, and wakes early on a notification."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 from typing import TYPE_CHECKING, Self, final

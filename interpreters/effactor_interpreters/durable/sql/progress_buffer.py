@@ -13,24 +13,19 @@ Invariants:
 * Once a new attempt has written under a key, the entries of earlier attempts are ignored.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
+from collections.abc import Callable, Iterator, Sequence
 from functools import cached_property
-from typing import TYPE_CHECKING, Final, NamedTuple, final
+from typing import Final, NamedTuple, final
 from weakref import WeakValueDictionary
 
 from effactor._internal.quoting import quoted
+from effactor._steps.progress import ProgressAttempt
 from effactor_interpreters.durable.sql.progress_log import Batch, line_of
 from effactor_interpreters.durable.sql.run_ownership import LostRun
 from effactor_interpreters.fibers.timer_labels import run_timer_label
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Sequence
-
-    from effactor._steps.progress import ProgressAttempt
-    from effactor_interpreters.runtime.state.world import World
+from effactor_interpreters.runtime.state.world import World
 
 _MOST_WAITING_BYTES: Final = 16 << 20
 _BATCH_BYTES: Final = 64 << 10

@@ -9,12 +9,10 @@ Invariants:
 * Once the database has answered, readers wait through its outages.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 from functools import partial
-from typing import TYPE_CHECKING, Final, TypeAlias, final
+from typing import Final, final
 
 from effactor._internal.quoting import quoted
 from effactor.programs._errors import RunSuspended
@@ -28,13 +26,10 @@ from effactor_interpreters.durable.sql.inbox import UnknownRun
 from effactor_interpreters.durable.sql.polling import Poller
 from effactor_interpreters.durable.sql.progress_log import PROGRESS, LogPosition, StoredBatch
 from effactor_interpreters.durable.sql.run_ownership import ENDED
+from effactor_interpreters.runtime.state.system import System
+from effactor_interpreters.storage.database import Database
 from effactor_interpreters.storage.errors import StoreFailed
-from effactor_interpreters.storage.transactions import execute
-
-if TYPE_CHECKING:
-    from effactor_interpreters.runtime.state.system import System
-    from effactor_interpreters.storage.database import Database
-    from effactor_interpreters.storage.transactions import Transaction
+from effactor_interpreters.storage.transactions import Transaction, execute
 
 # The minimum pause after a poll, in seconds. Every write by any run sends a notification, so a busy
 # service would otherwise poll without a break.
@@ -49,7 +44,7 @@ _READ_LOG_ENDS: Final = f"""
     FROM effactor_runs WHERE id {{IN $1}}
 """  # noqa: S608 - of constants
 
-_Answer: TypeAlias = list[StoredBatch] | str | Exception
+type _Answer = list[StoredBatch] | str | Exception
 """What a reader gets: a page of entries, the run's encoded outcome, or an error to raise."""
 
 

@@ -4,13 +4,12 @@ The owner of a run stores the time of its oldest repeatable step in the column `
 commit as the events. So one statement reads a consistent answer, and we need no replay.
 """
 
-from __future__ import annotations
-
 import json
 import math
+from collections.abc import AsyncIterator
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from effactor_interpreters.durable.machine.repeatable_steps import SINCE_START
 from effactor_interpreters.durable.pruning import RepeatingRun
@@ -18,13 +17,9 @@ from effactor_interpreters.durable.records.damage import is_time
 from effactor_interpreters.durable.records.events import REPEATABLE, RunWait
 from effactor_interpreters.durable.sql.run_formats import IS_READABLE
 from effactor_interpreters.durable.sql.statuses import OF_LAST_EVENT
+from effactor_interpreters.storage.database import Database
 from effactor_interpreters.storage.records import record_from
 from effactor_interpreters.storage.transactions import execute
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator
-
-    from effactor_interpreters.storage.database import Database
 
 _PAGE_SIZE: Final = 1000
 

@@ -16,30 +16,25 @@ Invariants:
   stored expiry is earlier than the one it last wrote, or if the server's start time has changed.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
+from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, Final, Protocol, final
+from typing import Final, Protocol, final
 
 from effactor_interpreters.durable.sql import run_ownership
 from effactor_interpreters.durable.sql.lease_thread import LeaseThread
 from effactor_interpreters.durable.sql.lost_transactions import LostTransactions
 from effactor_interpreters.durable.sql.routing import ALL_WORKFLOWS, Workflows
+from effactor_interpreters.durable.sql.run_ownership import Renewal
+from effactor_interpreters.runtime.state.world import World
+from effactor_interpreters.storage.database import Database
 from effactor_interpreters.storage.errors import StoreFailed
 from effactor_interpreters.storage.loop_time import LoopTimeout
 from effactor_interpreters.storage.postgres.database import PostgresDatabase
 from effactor_interpreters.storage.sqlite.database import SqliteDatabase, run_transaction
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor_interpreters.durable.sql.run_ownership import Renewal
-    from effactor_interpreters.runtime.state.world import World
-    from effactor_interpreters.storage.database import Database
-    from effactor_interpreters.storage.transactions import Transaction
+from effactor_interpreters.storage.transactions import Transaction
 
 _RENEWALS_PER_LEASE: Final = 10
 _RENEWAL_TIMEOUTS_PER_LEASE: Final = 3

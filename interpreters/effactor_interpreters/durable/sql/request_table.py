@@ -17,21 +17,15 @@ permit that is due to a locked run would still stop its `Limit`, and two signals
 Advisory locks for ids would let an import exhaust the server's lock table.
 """
 
-from __future__ import annotations
-
 import json
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from effactor.programs._runs import used_key_error
 from effactor_interpreters.durable.engine import StartedRun
 from effactor_interpreters.durable.records.programs import ProgramCall
 from effactor_interpreters.durable.sql import rounds, waiting_calls
-from effactor_interpreters.durable.sql.inbox import UnknownRun
-from effactor_interpreters.storage.transactions import as_key, as_text, execute
-
-if TYPE_CHECKING:
-    from effactor_interpreters.durable.sql.inbox import NewItem
-    from effactor_interpreters.storage.transactions import Transaction
+from effactor_interpreters.durable.sql.inbox import NewItem, UnknownRun
+from effactor_interpreters.storage.transactions import Transaction, as_key, as_text, execute
 
 # If two SERIALIZABLE transactions both read a small table and insert into it, Postgres fails one of
 # them, even if they name different ids:

@@ -5,25 +5,20 @@ single task polls the database on behalf of all callers. It also polls for a run
 only for its children, because they may all be stuck.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
+from collections.abc import Callable
 from functools import partial
-from typing import TYPE_CHECKING, Final, final
+from typing import Final, final
 
 from effactor._internal.exception_parts import own_copy
 from effactor_interpreters.durable.sql import statuses
 from effactor_interpreters.durable.sql.inbox import UnknownRun
 from effactor_interpreters.durable.sql.polling import Poller
 from effactor_interpreters.durable.sql.run_ownership import ENDED
+from effactor_interpreters.runtime.state.system import System
+from effactor_interpreters.storage.database import Database
 from effactor_interpreters.storage.errors import StoreFailed
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor_interpreters.runtime.state.system import System
-    from effactor_interpreters.storage.database import Database
 
 # The pause after a poll, in seconds per awaited run. The pause grows with the number of runs, so
 # that a process with many waiting callers does not poll constantly.

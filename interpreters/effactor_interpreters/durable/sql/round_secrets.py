@@ -22,11 +22,11 @@ Rejected:
   same result.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, NamedTuple, TypeAlias
+from collections.abc import Sequence
+from typing import NamedTuple
 
 from effactor_interpreters.durable.records.damage import readable
+from effactor_interpreters.durable.records.events import JournalEvent
 from effactor_interpreters.durable.records.run_secrets import secret_of_further_round
 from effactor_interpreters.durable.records.signal_secrets import (
     SignalSecret,
@@ -34,13 +34,8 @@ from effactor_interpreters.durable.records.signal_secrets import (
     with_secret,
 )
 from effactor_interpreters.durable.sql import inbox
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from effactor_interpreters.durable.records.events import JournalEvent
-    from effactor_interpreters.durable.sql.inbox import InboxItem, NewItem
-    from effactor_interpreters.storage.transactions import Transaction
+from effactor_interpreters.durable.sql.inbox import InboxItem, NewItem
+from effactor_interpreters.storage.transactions import Transaction
 
 
 class PreviousRound(NamedTuple):
@@ -68,7 +63,7 @@ class NextRound(NamedTuple):
     changed_item: InboxItem | None = None
 
 
-_Signal: TypeAlias = "JournalEvent | InboxItem"
+type _Signal = JournalEvent | InboxItem
 
 
 def first_item(signal: NewItem, now: float) -> InboxItem:

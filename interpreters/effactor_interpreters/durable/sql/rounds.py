@@ -26,33 +26,28 @@ Invariants:
 * `prune` keeps a waiting signal, its id and its key.
 """
 
-from __future__ import annotations
-
+from collections.abc import Sequence
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from effactor._internal.quoting import quoted
 from effactor_interpreters.durable.engine import PendingRound
 from effactor_interpreters.durable.records import formats
 from effactor_interpreters.durable.records.damage import incremented, numbers_in, readable
+from effactor_interpreters.durable.records.events import JournalEvent
+from effactor_interpreters.durable.records.inbox_messages import StoredMessage
 from effactor_interpreters.durable.records.programs import ProgramCall, outline_of_call
 from effactor_interpreters.durable.records.signal_marks import with_start
 from effactor_interpreters.durable.sql import commands, inbox, journal, signal_keys, waiting_calls
-from effactor_interpreters.durable.sql.inbox import DeliveryOutcome
+from effactor_interpreters.durable.sql.inbox import DeliveryOutcome, InboxItem, NewItem
 from effactor_interpreters.durable.sql.round_secrets import PreviousRound, first_item, take_secret
 from effactor_interpreters.durable.sql.run_formats import (
     IS_READABLE,
 )
 from effactor_interpreters.durable.sql.run_ownership import AS_NEW_RUN, HAS_NEVER_BEGUN
-from effactor_interpreters.storage.transactions import as_text, execute
+from effactor_interpreters.storage.transactions import Transaction, as_text, execute
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
-
     from effactor_interpreters.durable.machine.state_machine import Ending
-    from effactor_interpreters.durable.records.events import JournalEvent
-    from effactor_interpreters.durable.records.inbox_messages import StoredMessage
-    from effactor_interpreters.durable.sql.inbox import InboxItem, NewItem
-    from effactor_interpreters.storage.transactions import Transaction
 
 _LOCK_RUN: Final = """
     SELECT call, state IN ('running', 'stuck'), next_round, inbox_count FROM effactor_runs

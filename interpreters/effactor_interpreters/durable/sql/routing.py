@@ -12,18 +12,12 @@ Invariant: the queries for one workflow never read another workflow's runs, so a
 other queue.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Final, NamedTuple
+from collections.abc import Collection
+from typing import Final, NamedTuple
 
 from effactor_interpreters.durable.records.damage import is_time
 from effactor_interpreters.durable.sql.run_formats import is_readable_by
-from effactor_interpreters.storage.transactions import execute, execute_many
-
-if TYPE_CHECKING:
-    from collections.abc import Collection
-
-    from effactor_interpreters.storage.transactions import Transaction
+from effactor_interpreters.storage.transactions import Transaction, execute, execute_many
 
 UNINDEXED_STATE: Final = "state || ''"
 """A run's state, for a statement that finds a running run by its id.

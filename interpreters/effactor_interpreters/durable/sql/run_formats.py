@@ -5,10 +5,10 @@ Each replica's row says which formats it reads, so that no run waits for a repli
 it.
 """
 
-from __future__ import annotations
+from collections.abc import Iterable
+from typing import Final
 
-from typing import TYPE_CHECKING, Final
-
+from effactor_interpreters.durable.records.events import JournalEvent
 from effactor_interpreters.durable.records.formats import (
     FIRST_FORMAT,
     FORMAT,
@@ -16,13 +16,7 @@ from effactor_interpreters.durable.records.formats import (
     format_of,
     format_of_value,
 )
-from effactor_interpreters.storage.transactions import execute
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-
-    from effactor_interpreters.durable.records.events import JournalEvent
-    from effactor_interpreters.storage.transactions import Transaction
+from effactor_interpreters.storage.transactions import Transaction, execute
 
 # The largest plausible format version. A larger value means a damaged row, not a future release.
 _LARGEST_FORMAT: Final = 9999

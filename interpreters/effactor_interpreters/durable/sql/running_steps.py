@@ -4,8 +4,6 @@ Between the end of a step's function and `Machine.complete` lie several turns of
 timeout that fired in between would be stored, and the step's result would be lost.
 """
 
-from __future__ import annotations
-
 import asyncio
 from typing import TYPE_CHECKING, final
 

@@ -1,14 +1,9 @@
 """What an operator does with the requests that `admission.py` has set aside."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from effactor_interpreters.durable.records.damage import readable
-from effactor_interpreters.storage.transactions import execute
-
-if TYPE_CHECKING:
-    from effactor_interpreters.storage.transactions import Transaction
+from effactor_interpreters.storage.transactions import Transaction, execute
 
 _LIST: Final = """
     SELECT n, at, run, kind, name, call, error FROM effactor_requests WHERE error IS NOT NULL

@@ -6,19 +6,13 @@ Invariants:
 * The commit that sets a signal aside also frees its key, so the corrected value can use it.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Final
+from collections.abc import Sequence
+from typing import Final
 
 from effactor.programs._runs import used_key_error
+from effactor_interpreters.durable.records.events import JournalEvent
 from effactor_interpreters.durable.records.signal_marks import key_in, signals_set_aside
-from effactor_interpreters.storage.transactions import as_key, execute
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from effactor_interpreters.durable.records.events import JournalEvent
-    from effactor_interpreters.storage.transactions import Transaction
+from effactor_interpreters.storage.transactions import Transaction, as_key, execute
 
 _INSERT: Final = """
     INSERT INTO effactor_signal_keys (run, key, name, n, at) VALUES ($1, $2, $3, $4, $5)

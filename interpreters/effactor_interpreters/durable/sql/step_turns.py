@@ -20,8 +20,6 @@ Rejected: threads for all `def` steps. That breaks sqlite3 connections, and code
 steps not being interleaved.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from typing import Final, final

@@ -1,16 +1,11 @@
 """Read when a run's timers were due under the code that has last continued it, for `check`."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from effactor_interpreters.durable.engine import StoredTimers
 from effactor_interpreters.durable.records.damage import is_time, waits_in
 from effactor_interpreters.durable.sql.journal import UNREAD
-from effactor_interpreters.storage.transactions import execute
-
-if TYPE_CHECKING:
-    from effactor_interpreters.storage.transactions import Transaction
+from effactor_interpreters.storage.transactions import Transaction, execute
 
 _READ: Final = """
     SELECT wake, (SELECT waits FROM effactor_events WHERE run = $1 AND n = $2)

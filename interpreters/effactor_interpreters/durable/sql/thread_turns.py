@@ -11,21 +11,16 @@ Invariants:
   runs do not starve behind busy threads, and the queue stays short.
 """
 
-from __future__ import annotations
-
 import asyncio
-from typing import TYPE_CHECKING, Final, TypeGuard, final
+from collections.abc import AsyncGenerator, Callable
+from typing import Final, TypeGuard, final
 
 from effactor._internal.context_managers import asynccontextmanager
 from effactor.programs._call import Call
 from effactor.programs._names import name_of_function
+from effactor_interpreters.runtime.state.system import System
 from effactor_interpreters.runtime.threads.dispatchers import dispatchers_of
 from effactor_interpreters.runtime.threads.thread_calls import thread_calls_of
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator, Callable
-
-    from effactor_interpreters.runtime.state.system import System
 
 # The number of threads that we assume for a user's executor if we cannot read its real size.
 _UNLIMITED: Final = 1 << 30

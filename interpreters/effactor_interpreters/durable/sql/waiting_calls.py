@@ -9,21 +9,15 @@ round. Other arguments are accepted once that signal is read, or the id has no r
 able to replace the workflow of an id.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Final, NamedTuple
+from collections.abc import Sequence
+from typing import Final, NamedTuple
 
 from effactor_interpreters.durable.records.damage import numbers_in
 from effactor_interpreters.durable.records.programs import ProgramCall
 from effactor_interpreters.durable.records.signal_errors import waiting_call_error
 from effactor_interpreters.durable.records.signal_marks import start_in
 from effactor_interpreters.durable.sql.inbox import IS_USER_SIGNAL
-from effactor_interpreters.storage.transactions import execute
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from effactor_interpreters.storage.transactions import Transaction
+from effactor_interpreters.storage.transactions import Transaction, execute
 
 _READ_LATEST_CALL: Final = "SELECT program, call, digest, body FROM effactor_rounds WHERE run = $1"
 # Selects the fields of `_Signal`. It is one statement, because a user's transaction holds no lock,

@@ -7,9 +7,7 @@ transaction that may leave signals behind calls `record`, and its caller passes 
 `record` stores the number of the signals, so that the gauge reads neither all ids nor all inboxes.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from effactor._internal.quoting import quoted
 from effactor_interpreters.durable.performing.performer import LOG
@@ -17,10 +15,7 @@ from effactor_interpreters.durable.performing.run_steps import signal_text
 from effactor_interpreters.durable.records.damage import LARGEST_COUNT
 from effactor_interpreters.durable.records.events import LISTED_UNREAD
 from effactor_interpreters.durable.sql.inbox import IS_USER_SIGNAL
-from effactor_interpreters.storage.transactions import execute
-
-if TYPE_CHECKING:
-    from effactor_interpreters.storage.transactions import Transaction
+from effactor_interpreters.storage.transactions import Transaction, execute
 
 _HAS_ENDED: Final = "state IN ('succeeded', 'failed', 'cancelled')"
 _FIND_ENDED_ROUND: Final = f"""

@@ -7,10 +7,9 @@ Invariants:
 * `prune_checkpoints` keeps the checkpoints of every run that the server has, in any task queue.
 """
 
-from __future__ import annotations
-
+from collections.abc import Container
 from functools import cache, partial
-from typing import TYPE_CHECKING, final
+from typing import final
 
 from temporalio.client import AsyncActivityCancelledError
 from temporalio.service import RPCError, RPCStatusCode
@@ -18,16 +17,11 @@ from temporalio.service import RPCError, RPCStatusCode
 from effactor_interpreters.durable.performing.performer import LOG
 from effactor_interpreters.durable.records.formats import rules_of
 from effactor_interpreters.durable.records.step_errors import StepStuck
-from effactor_interpreters.durable.temporal.workflow_state import Heartbeat
+from effactor_interpreters.durable.temporal.connection import TemporalConnection
+from effactor_interpreters.durable.temporal.workflow_state import Heartbeat, StepItem
 from effactor_interpreters.storage import checkpoints
-
-if TYPE_CHECKING:
-    from collections.abc import Container
-
-    from effactor_interpreters.durable.temporal.connection import TemporalConnection
-    from effactor_interpreters.durable.temporal.workflow_state import StepItem
-    from effactor_interpreters.storage.checkpoints import CheckpointRow, ListedCheckpoint
-    from effactor_interpreters.storage.database import Database
+from effactor_interpreters.storage.checkpoints import CheckpointRow, ListedCheckpoint
+from effactor_interpreters.storage.database import Database
 
 
 class ActivityEnded(Exception):

@@ -12,10 +12,8 @@ Invariants:
 * A signal from outside never counts as a child's exit.
 """
 
-from __future__ import annotations
-
 import json
-from typing import TYPE_CHECKING, Final, Literal, NamedTuple
+from typing import Final, Literal, NamedTuple
 
 from temporalio import exceptions
 
@@ -24,10 +22,8 @@ from effactor.programs._exits import Died, Interrupted
 from effactor.programs._runs import id_taken_error
 from effactor_interpreters.durable.performing.run_steps import died, succeeded
 from effactor_interpreters.durable.records.formats import FIRST_FORMAT
+from effactor_interpreters.durable.records.programs import ProgramCall
 from effactor_interpreters.storage.values import Values
-
-if TYPE_CHECKING:
-    from effactor_interpreters.durable.records.programs import ProgramCall
 
 StartAnswer = Literal["started", "exists", "refused"]
 

@@ -1,15 +1,14 @@
 """`TemporalConnection`: the client for one task queue. It translates Temporal's errors to ours."""
 
-from __future__ import annotations
-
 import asyncio
 import re
+from collections.abc import AsyncGenerator
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, Final, final
+from typing import Any, Final, final
 
 from temporalio.api.common.v1 import WorkflowExecution
 from temporalio.api.workflowservice.v1 import DescribeWorkflowExecutionRequest
-from temporalio.client import Client
+from temporalio.client import Client, WorkflowHandle
 from temporalio.common import RawValue
 from temporalio.runtime import Runtime, TelemetryConfig
 from temporalio.service import RPCError, RPCStatusCode
@@ -19,11 +18,6 @@ from effactor._internal.context_managers import asynccontextmanager
 from effactor._internal.quoting import quoted
 from effactor_interpreters.durable.temporal.executions import DescribedExecution
 from effactor_interpreters.storage.errors import StoreFailed
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator
-
-    from temporalio.client import WorkflowHandle
 
 CONNECT_TIMEOUT: Final = 5.0  # seconds
 REQUEST_TIMEOUT: Final = 30.0  # the default timeout for requests to Temporal, in seconds

@@ -11,9 +11,8 @@ Invariants:
 * An effect whose outcome cannot be stored is repeated only by a worker that was started later.
 """
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final, NamedTuple, final
@@ -48,10 +47,14 @@ from effactor_interpreters.durable.records.events import (
 )
 from effactor_interpreters.durable.records.formats import format_of
 from effactor_interpreters.durable.records.step_errors import StepStuck
+from effactor_interpreters.durable.records.steps import DurableStep
+from effactor_interpreters.durable.step_codec import StepCodec
 from effactor_interpreters.durable.temporal import memo
 from effactor_interpreters.durable.temporal.checkpoints import record_resume
 from effactor_interpreters.durable.temporal.children import ChildOrder
-from effactor_interpreters.durable.temporal.history import WorkflowReader
+from effactor_interpreters.durable.temporal.connection import TemporalConnection
+from effactor_interpreters.durable.temporal.history import PendingStep, WorkflowReader
+from effactor_interpreters.durable.temporal.limits import StoredLimits
 from effactor_interpreters.durable.temporal.run_format import (
     check_format,
     format_of_call,
@@ -68,19 +71,13 @@ from effactor_interpreters.durable.temporal.workflow_state import (
     StepItem,
     StepOrder,
     WorkflowDecision,
+    WorkflowItem,
+    WorkflowState,
 )
+from effactor_interpreters.storage.database import Database
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
-
     from effactor_interpreters.durable.machine.environment import Environment
-    from effactor_interpreters.durable.records.steps import DurableStep
-    from effactor_interpreters.durable.step_codec import StepCodec
-    from effactor_interpreters.durable.temporal.connection import TemporalConnection
-    from effactor_interpreters.durable.temporal.history import PendingStep
-    from effactor_interpreters.durable.temporal.limits import StoredLimits
-    from effactor_interpreters.durable.temporal.workflow_state import WorkflowItem, WorkflowState
-    from effactor_interpreters.storage.database import Database
 
 # The number of worker deaths during one step at which we mark the run as stuck.
 _MAX_LOSSES: Final = 5

@@ -3,12 +3,11 @@
 Any number of processes may perform the queue's runs.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 import time
 from collections import Counter
+from collections.abc import AsyncIterator
 from contextlib import suppress
 from itertools import islice
 from typing import TYPE_CHECKING, Any, Final, final
@@ -17,14 +16,16 @@ from uuid import uuid4
 from temporalio.api.enums.v1 import ParentClosePolicy, TaskQueueType
 from temporalio.api.taskqueue.v1 import TaskQueue
 from temporalio.api.workflowservice import v1 as service
-from temporalio.client import WorkflowContinuedAsNewError, WorkflowFailureError
-from temporalio.common import WorkflowIDReusePolicy
+from temporalio.client import Client, WorkflowContinuedAsNewError, WorkflowFailureError
+from temporalio.common import RawValue, WorkflowIDReusePolicy
 from temporalio.exceptions import WorkflowAlreadyStartedError
 from temporalio.service import RPCError, RPCStatusCode
 
 from effactor._internal.quoting import error_text, quoted
 from effactor.programs._errors import RunStuck, RunSuspended
 from effactor_interpreters.durable.engine import (
+    PendingRound,
+    RunFilter,
     RunSnapshot,
     RunStatus,
     StartedRun,
@@ -32,12 +33,13 @@ from effactor_interpreters.durable.engine import (
 )
 from effactor_interpreters.durable.machine.held_exceptions import (
     CodeMismatch,
+    Repair,
     RunRaised,
     StoredState,
     stuck_descendants_error,
 )
 from effactor_interpreters.durable.machine.repeatable_steps import SINCE_START
-from effactor_interpreters.durable.machine.state_machine import DAMAGED, TERMINATED
+from effactor_interpreters.durable.machine.state_machine import DAMAGED, TERMINATED, Machine
 from effactor_interpreters.durable.performing.performer import LOG
 from effactor_interpreters.durable.performing.permits import LimitWaits
 from effactor_interpreters.durable.performing.run_steps import awaited_limits
@@ -50,6 +52,7 @@ from effactor_interpreters.durable.records.inbox_messages import (
     link_of_key,
     unread_messages,
 )
+from effactor_interpreters.durable.records.programs import ProgramCall
 from effactor_interpreters.durable.records.steps import JournalName
 from effactor_interpreters.durable.step_codec import StepCodec
 from effactor_interpreters.durable.temporal import listing, memo, same_store
@@ -60,6 +63,7 @@ from effactor_interpreters.durable.temporal.checkpoints import (
 from effactor_interpreters.durable.temporal.children import exit_after
 from effactor_interpreters.durable.temporal.connection import CONNECT_TIMEOUT, TemporalConnection
 from effactor_interpreters.durable.temporal.decider import Decider, HeldRun, WorkerState
+from effactor_interpreters.durable.temporal.executions import Execution
 from effactor_interpreters.durable.temporal.history import WorkflowReader
 from effactor_interpreters.durable.temporal.limits import StoredLimits
 from effactor_interpreters.durable.temporal.payloads import label_of, payload_of, text_in
@@ -79,26 +83,14 @@ from effactor_interpreters.durable.temporal.workflow_state import (
     RepairItem,
     SignalItem,
     StartItem,
+    WorkflowState,
 )
 from effactor_interpreters.fibers.synchronous import SECOND
 from effactor_interpreters.storage.errors import StoreFailed
 from effactor_interpreters.storage.postgres.schema import DEFAULT_SCHEMA
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator
-
-    from temporalio.client import Client
-    from temporalio.common import RawValue
-
-    from effactor_interpreters.durable.engine import PendingRound, RunFilter
     from effactor_interpreters.durable.machine.environment import Environment
-    from effactor_interpreters.durable.machine.held_exceptions import Repair
-    from effactor_interpreters.durable.machine.state_machine import Machine
-    from effactor_interpreters.durable.records.programs import ProgramCall
-    from effactor_interpreters.durable.temporal.executions import Execution
-    from effactor_interpreters.durable.temporal.workflow_state import (
-        WorkflowState,
-    )
     from effactor_interpreters.storage.store import Store
     from effactor_interpreters.storage.user_connections import UserConnection
 

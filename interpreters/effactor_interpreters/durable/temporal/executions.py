@@ -6,22 +6,18 @@ replace this module once it accepts any status. See `_from_raw_info` in:
 https://github.com/temporalio/sdk-python/blob/1.28.0/temporalio/client/_workflow.py
 """
 
-from __future__ import annotations
-
-from datetime import UTC
+from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
 
 from temporalio.api.enums.v1 import WorkflowExecutionStatus as Status
+from temporalio.api.workflowservice.v1 import DescribeWorkflowExecutionResponse
+from temporalio.client import Client
 from temporalio.converter import WorkflowSerializationContext
 
+from effactor_interpreters.durable.records.events import State
+
 if TYPE_CHECKING:
-    from datetime import datetime
-
     from temporalio.api.workflow.v1 import WorkflowExecutionInfo
-    from temporalio.api.workflowservice.v1 import DescribeWorkflowExecutionResponse
-    from temporalio.client import Client
-
-    from effactor_interpreters.durable.records.events import State
 
 
 class ClosedStatus(NamedTuple):

@@ -1,12 +1,12 @@
 """`WorkflowReader`: reads a workflow's state from the Temporal server, without a worker."""
 
-from __future__ import annotations
-
 import asyncio
 import json
+from collections.abc import AsyncIterator, Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Self, final
 
+from temporalio.api.common.v1 import Payload
 from temporalio.api.enums.v1 import (
     EventType,
     PendingActivityState,
@@ -16,15 +16,18 @@ from temporalio.api.workflowservice.v1 import GetWorkflowExecutionHistoryReverse
 from temporalio.common import RawValue
 from temporalio.converter import (
     ActivitySerializationContext,
+    DataConverter,
     WorkflowSerializationContext,
 )
 
 from effactor.programs._errors import RunStuck
-from effactor_interpreters.durable.machine.held_exceptions import CodeMismatch
+from effactor_interpreters.durable.machine.held_exceptions import CodeMismatch, HeldException
 from effactor_interpreters.durable.records.events import listed_unread
 from effactor_interpreters.durable.records.formats import RunTooNew
 from effactor_interpreters.durable.temporal import memo
 from effactor_interpreters.durable.temporal.children import exit_after, interrupted_exit
+from effactor_interpreters.durable.temporal.connection import TemporalConnection
+from effactor_interpreters.durable.temporal.executions import DescribedExecution
 from effactor_interpreters.durable.temporal.payloads import text_in
 from effactor_interpreters.durable.temporal.run_format import (
     check_format,
@@ -44,15 +47,8 @@ from effactor_interpreters.fibers.synchronous import SECOND
 from effactor_interpreters.storage.records import record_from
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Sequence
-
-    from temporalio.api.common.v1 import Payload
     from temporalio.api.history.v1 import HistoryEvent
-    from temporalio.converter import DataConverter
 
-    from effactor_interpreters.durable.machine.held_exceptions import HeldException
-    from effactor_interpreters.durable.temporal.connection import TemporalConnection
-    from effactor_interpreters.durable.temporal.executions import DescribedExecution
 
 # The error type with which a worker reports that it cannot continue a run.
 STUCK: Final = "RunStuck"

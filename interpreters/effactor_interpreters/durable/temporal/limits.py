@@ -18,24 +18,26 @@ Invariants:
 Rejected: a workflow for each limit, whose history would bound the rate of all runs.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
+from collections.abc import Container, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING, Final, final
+from typing import Final, final
 
 from effactor._internal.quoting import error_text, quoted
+from effactor.coordination._limit import Limit
 from effactor_interpreters.durable.machine.own_permits import (
+    OwnWaits,
     QueuedTicket,
     own_waits,
     queued_tickets,
 )
 from effactor_interpreters.durable.performing import permits
-from effactor_interpreters.durable.performing.performer import LOG
+from effactor_interpreters.durable.performing.performer import LOG, StepOutcome
 from effactor_interpreters.durable.performing.run_steps import (
+    PermitStep,
     ReturnPermit,
     permit_body,
     permit_signal,
@@ -45,20 +47,12 @@ from effactor_interpreters.durable.performing.run_steps import (
 from effactor_interpreters.durable.records.formats import RunTooNew
 from effactor_interpreters.durable.records.step_errors import StepStuck
 from effactor_interpreters.durable.temporal import memo
+from effactor_interpreters.durable.temporal.connection import TemporalConnection
 from effactor_interpreters.durable.temporal.history import WorkflowReader
 from effactor_interpreters.durable.temporal.workflow_state import PERMIT, SignalItem
+from effactor_interpreters.storage.database import Database
 from effactor_interpreters.storage.errors import StoreFailed
-
-if TYPE_CHECKING:
-    from collections.abc import Container, Sequence
-
-    from effactor.coordination._limit import Limit
-    from effactor_interpreters.durable.machine.own_permits import OwnWaits
-    from effactor_interpreters.durable.performing.performer import StepOutcome
-    from effactor_interpreters.durable.performing.run_steps import PermitStep
-    from effactor_interpreters.durable.temporal.connection import TemporalConnection
-    from effactor_interpreters.storage.database import Database
-    from effactor_interpreters.storage.values import Values
+from effactor_interpreters.storage.values import Values
 
 # The initial and maximum number of seconds between checks on a run that holds a permit. The
 # interval starts short and grows, because most runs return their permits soon.

@@ -4,24 +4,18 @@ That store cannot sort on all databases, and knows only the start of a run's lat
 query a superset of the matching runs, and filter and sort them here.
 """
 
-from __future__ import annotations
-
 import re
+from collections.abc import Iterable
 from datetime import UTC, datetime, timedelta
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from temporalio.api.workflowservice.v1 import ListWorkflowExecutionsRequest
 
-from effactor_interpreters.durable.temporal.executions import CLOSED, Execution
+from effactor_interpreters.durable.engine import RunFilter
+from effactor_interpreters.durable.records.events import State
+from effactor_interpreters.durable.temporal.connection import TemporalConnection
+from effactor_interpreters.durable.temporal.executions import CLOSED, ClosedStatus, Execution
 from effactor_interpreters.durable.temporal.memo import start_of_run
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-
-    from effactor_interpreters.durable.engine import RunFilter
-    from effactor_interpreters.durable.records.events import State
-    from effactor_interpreters.durable.temporal.connection import TemporalConnection
-    from effactor_interpreters.durable.temporal.executions import ClosedStatus
 
 
 def _names(statuses: Iterable[ClosedStatus]) -> str:

@@ -3,27 +3,21 @@
 The memo goes through the client's codec. `Again` passes it on to the run's next workflow.
 """
 
-from __future__ import annotations
-
+from collections.abc import Collection
 from datetime import datetime
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from temporalio.common import RawValue
 
 from effactor_interpreters.durable.records.formats import FIRST_FORMAT
-from effactor_interpreters.durable.records.programs import is_call_of_cleanup
+from effactor_interpreters.durable.records.programs import ProgramCall, is_call_of_cleanup
+from effactor_interpreters.durable.temporal.executions import Execution
 from effactor_interpreters.durable.temporal.payloads import text_in
 from effactor_interpreters.durable.temporal.run_format import (
     BEFORE_FORMATS,
     formats_in_keys,
     memo_entry,
 )
-
-if TYPE_CHECKING:
-    from collections.abc import Collection
-
-    from effactor_interpreters.durable.records.programs import ProgramCall
-    from effactor_interpreters.durable.temporal.executions import Execution
 
 CALL: Final = "call"  # the program call that started the run, for display
 DIGEST: Final = "digest"  # the hash of the program call that started the run

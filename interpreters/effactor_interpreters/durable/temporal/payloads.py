@@ -4,8 +4,6 @@ The payloads go through the client's codec, but bypass its payload converter. Th
 escape them as strings, and a 1 MiB text could then exceed Temporal's 2 MiB limit.
 """
 
-from __future__ import annotations
-
 import json
 import zlib
 from typing import Any, Final

@@ -13,20 +13,14 @@ Invariant: all releases derive the same commands from a history. A later release
 commands sets `WorkflowDecision.workflow_format`, and earlier releases then fail the workflow task.
 """
 
-from __future__ import annotations
-
 import re
-from typing import TYPE_CHECKING, Final
+from collections.abc import Iterable, Mapping
+from typing import Final
 
 from effactor.programs._errors import RunStuck
 from effactor_interpreters.durable.records import formats
 from effactor_interpreters.durable.records.events import JournalEvent
-from effactor_interpreters.durable.records.programs import format_in_call
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping
-
-    from effactor_interpreters.durable.records.programs import ProgramCall
+from effactor_interpreters.durable.records.programs import ProgramCall, format_in_call
 
 BEFORE_FORMATS: Final = 0
 """The format number for runs from development versions of effactor, which stored no format."""

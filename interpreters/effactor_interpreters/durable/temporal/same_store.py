@@ -11,22 +11,18 @@ Rejected: checking before the worker starts. An idle worker polls only once a mi
 after a change of store would have to wait that long.
 """
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import suppress
 from hashlib import blake2b
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from temporalio.api.enums.v1 import TaskQueueType
 from temporalio.api.taskqueue.v1 import TaskQueue
 from temporalio.api.workflowservice import v1 as service
 
+from effactor_interpreters.durable.temporal.connection import TemporalConnection
+from effactor_interpreters.storage.database import Database
 from effactor_interpreters.storage.errors import StoreFailed
-
-if TYPE_CHECKING:
-    from effactor_interpreters.durable.temporal.connection import TemporalConnection
-    from effactor_interpreters.storage.database import Database
 
 # The text between a worker's name and the hash that identifies its store. Do not change it, because
 # workers of other effactor releases search for it.

@@ -12,24 +12,20 @@ reader of its history may see a decision and a signal in different orders, and w
 on which signals the run has.
 """
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import suppress
-from typing import TYPE_CHECKING, Final, final
+from typing import Final, final
 
 from effactor.programs._runs import used_key_error
 from effactor_interpreters.durable.records.formats import RunTooNew
+from effactor_interpreters.durable.temporal.connection import TemporalConnection
 from effactor_interpreters.durable.temporal.history import SeenKeys, WorkflowReader
 from effactor_interpreters.durable.temporal.workflow_state import (
     SET_ASIDE,
+    SignalItem,
     digest_of_key,
     digest_of_name,
 )
-
-if TYPE_CHECKING:
-    from effactor_interpreters.durable.temporal.connection import TemporalConnection
-    from effactor_interpreters.durable.temporal.workflow_state import SignalItem
 
 _REMEMBERED_WORKFLOWS: Final = 50
 _POLL_INTERVAL: Final = 0.02  # in seconds, while a workflow task keeps a signal out of the history

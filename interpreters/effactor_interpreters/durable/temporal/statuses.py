@@ -1,33 +1,33 @@
 """`StatusReader`: builds the `RunStatus` of a run from its description, memo and history."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from dataclasses import replace
 from datetime import UTC, datetime
-from typing import TYPE_CHECKING, Final, final
+from typing import Final, final
 
 from temporalio.client import WorkflowFailureError
 from temporalio.exceptions import ApplicationError, TerminatedError
 
-from effactor_interpreters.durable.engine import RunStatus, decode_progress, with_exception
+from effactor_interpreters.durable.engine import (
+    RunFilter,
+    RunStatus,
+    decode_progress,
+    with_exception,
+)
 from effactor_interpreters.durable.records.formats import RunTooNew
 from effactor_interpreters.durable.temporal import listing, memo
+from effactor_interpreters.durable.temporal.connection import TemporalConnection
+from effactor_interpreters.durable.temporal.executions import Execution
 from effactor_interpreters.durable.temporal.history import WorkflowReader
+from effactor_interpreters.durable.temporal.limits import StoredLimits
 from effactor_interpreters.durable.temporal.run_format import (
     is_readable,
     is_too_new,
     why_unreadable,
 )
+from effactor_interpreters.durable.temporal.workflow_state import WorkflowDecision
 from effactor_interpreters.storage.errors import StoreFailed
-
-if TYPE_CHECKING:
-    from effactor_interpreters.durable.engine import RunFilter
-    from effactor_interpreters.durable.temporal.connection import TemporalConnection
-    from effactor_interpreters.durable.temporal.executions import Execution
-    from effactor_interpreters.durable.temporal.limits import StoredLimits
-    from effactor_interpreters.durable.temporal.workflow_state import WorkflowDecision
-    from effactor_interpreters.storage.values import Values
+from effactor_interpreters.storage.values import Values
 
 _PAUSED: Final = "it is paused in Temporal, and continues after `temporal workflow unpause`"
 

@@ -14,21 +14,20 @@ Invariants:
   attributed only to the step that causes it.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Callable, Coroutine
 from datetime import timedelta
 from functools import cache, partial
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias, final
+from typing import Any, Final, NamedTuple, final
 
 from temporalio import activity
+from temporalio.common import RawValue
 from temporalio.exceptions import ApplicationError, ApplicationErrorCategory
 
 from effactor._internal.quoting import quoted
 from effactor.topics._errors import Undecodable
-from effactor_interpreters.durable.performing.performer import LOG
+from effactor_interpreters.durable.performing.performer import LOG, StepOutcome
 from effactor_interpreters.durable.performing.run_steps import PermitStep
 from effactor_interpreters.durable.records.events import JournalEvent, to_json
 from effactor_interpreters.durable.records.formats import format_of, needs_later_release, rules_of
@@ -36,23 +35,17 @@ from effactor_interpreters.durable.records.logged_errors import traceback_of
 from effactor_interpreters.durable.records.step_errors import OutcomeUnstorable, StepStuck
 from effactor_interpreters.durable.records.steps import DurableStep
 from effactor_interpreters.durable.temporal.checkpoints import ActivityEnded, TemporalCheckpoints
+from effactor_interpreters.durable.temporal.decider import WorkerState
 from effactor_interpreters.durable.temporal.limits import no_store_error, run_of
 from effactor_interpreters.durable.temporal.payloads import label_of, payload_of, text_in
 from effactor_interpreters.durable.temporal.run_format import (
     format_in_label,
     is_too_new,
 )
-from effactor_interpreters.durable.temporal.system_loop import LoopCall
+from effactor_interpreters.durable.temporal.system_loop import LoopCall, SystemLoop
+from effactor_interpreters.durable.temporal.workflow_state import StepFate, StepPhase
 from effactor_interpreters.fibers.fiber import describe_operation
 from effactor_interpreters.storage.errors import StoreFailed
-
-if TYPE_CHECKING:
-    from temporalio.common import RawValue
-
-    from effactor_interpreters.durable.performing.performer import StepOutcome
-    from effactor_interpreters.durable.temporal.decider import WorkerState
-    from effactor_interpreters.durable.temporal.system_loop import SystemLoop
-    from effactor_interpreters.durable.temporal.workflow_state import StepFate, StepPhase
 
 # Seconds until a step's first heartbeat. We keep this short, because a run delays its due timers
 # until a heartbeat shows that the step has started.
@@ -80,7 +73,7 @@ class _Performed(NamedTuple):
     stop: str = ""
 
 
-_StepWork: TypeAlias = Callable[[], Coroutine[Any, Any, _Performed]]
+type _StepWork = Callable[[], Coroutine[Any, Any, _Performed]]
 
 
 def retry_later(why: str, delay: timedelta = _RETRY_DELAY) -> ApplicationError:

@@ -1,19 +1,13 @@
 """`SystemLoop`: lets the Temporal worker's thread run code on the actor system's event loop."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 import time
+from collections.abc import Callable, Coroutine
 from concurrent.futures import Future
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, Generic, TypeVar, final
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Coroutine
-
-A = TypeVar("A")
+from typing import Any, Final, final
 
 # How many seconds the event loop has to respond before we consider it blocked.
 _PING_TIMEOUT: Final = 0.05
@@ -64,7 +58,7 @@ class SystemLoop:
 
 
 @final
-class LoopCall(Generic[A]):
+class LoopCall[A]:
     """Runs one coroutine on the `SystemLoop`, on behalf of another thread.
 
     Attributes:

@@ -18,15 +18,11 @@ https://docs.temporal.io/troubleshooting/blob-size-limit-error
 https://github.com/temporalio/temporal/blob/3d5633b060526deb3c357ed5158a7518b1004c45/common/dynamicconfig/constants.go
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from effactor_interpreters.durable.temporal.payloads import LARGEST_PAYLOAD
+from effactor_interpreters.durable.temporal.workflow_state import WorkflowDecision
 from effactor_interpreters.storage.values.vocabulary import MAX_BYTES
-
-if TYPE_CHECKING:
-    from effactor_interpreters.durable.temporal.workflow_state import WorkflowDecision
 
 # Both are a little below Temporal's limits, to leave room for small commands and a codec.
 _LARGEST_OPEN_TASK: Final = 2_000_000

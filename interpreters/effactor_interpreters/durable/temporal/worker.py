@@ -5,9 +5,6 @@ shared that loop, it could not send heartbeats meanwhile, and Temporal would rep
 forever.
 """
 
-# There is no `from __future__ import annotations`, because Temporal reads our annotations at run
-# time.
-
 import asyncio
 import sys
 import threading
@@ -21,7 +18,7 @@ from dataclasses import dataclass
 from datetime import timedelta
 from functools import partial
 from itertools import count
-from typing import Any, Final, NamedTuple, TypeVar, final, override
+from typing import Any, Final, NamedTuple, final, override
 
 from temporalio import activity, workflow
 from temporalio.client import Client
@@ -67,8 +64,6 @@ from effactor_interpreters.durable.temporal.workflow_state import (
     WorkflowState,
 )
 from effactor_interpreters.storage.errors import StoreFailed
-
-A = TypeVar("A")
 
 # How many seconds we wait for the worker to shut down. Its shutdown hangs if the server is
 # unreachable.
@@ -352,7 +347,7 @@ class TemporalWorker:
 
     # ------------------------------------------------------------ activities, in the worker thread
 
-    async def _in_system(self, work: Callable[[], Coroutine[Any, Any, A]]) -> A:
+    async def _in_system[A](self, work: Callable[[], Coroutine[Any, Any, A]]) -> A:
         """Run *work* on the actor system's loop, without the activity's context variables."""
         loop_call = self._context.copy().run(lambda: LoopCall(self._decision_loop, work))
         try:

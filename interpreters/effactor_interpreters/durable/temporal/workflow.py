@@ -6,9 +6,6 @@ Separate Temporal timers would not keep that order after a downtime.
 The sandbox is off: it would pass our modules through, and check nothing.
 """
 
-# There is no `from __future__ import annotations`, because Temporal reads our annotations at run
-# time.
-
 import asyncio
 from collections.abc import Callable, Coroutine, Sequence
 from contextlib import suppress

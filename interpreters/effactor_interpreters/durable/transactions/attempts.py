@@ -9,29 +9,25 @@ Invariants:
 * Each attempt of a step returns the result as it is stored.
 """
 
-from __future__ import annotations
-
 import random
 import re
 import sqlite3
 import time
 from abc import ABC, abstractmethod
 from collections import deque
-from collections.abc import Mapping
+from collections.abc import Generator, Iterable, Mapping
 from contextvars import ContextVar
 from typing import TYPE_CHECKING, Any, ClassVar, Final, NamedTuple, NoReturn, cast, final
 
 from effactor._internal.context_managers import contextmanager
 from effactor._internal.fields import fields
+from effactor._steps.scopes import KeyScope
 from effactor.programs._exits import Succeeded
 from effactor.topics._errors import Undecodable, Unencodable
 from effactor_interpreters.storage.postgres.sqlstates import sqlstate_of
 from effactor_interpreters.storage.values.writing import is_mapped, orm_object_message
 
 if TYPE_CHECKING:
-    from collections.abc import Generator, Iterable
-
-    from effactor._steps.scopes import KeyScope
     from effactor_interpreters.durable.performing.checkpoints import StepCheckpoints
     from effactor_interpreters.durable.records.steps import JournalName
     from effactor_interpreters.durable.transactions.records import RecordKey, Records

@@ -17,12 +17,11 @@ The body of a workflow is left to `DiscardWatcher`, and a run of format 6 is not
 https://docs.python.org/3/library/sys.html#sys._getframe
 """
 
-from __future__ import annotations
-
 import sys
+from collections.abc import Iterator
 from inspect import CO_GENERATOR, getattr_static
-from types import FunctionType
-from typing import TYPE_CHECKING, Final
+from types import FrameType, FunctionType
+from typing import Final
 
 from effactor._internal.lazy_imports import resolving
 from effactor._internal.module_names import is_effactor_module
@@ -32,10 +31,6 @@ from effactor._steps.running_calls import IN_HANDLER, current_call
 from effactor._steps.scopes import PROGRAM_BODY, current_scope
 from effactor_interpreters.durable.performing.checkpoints import StepCheckpoints
 from effactor_interpreters.durable.records.formats import CURRENT_RULES
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from types import FrameType
 
 # The packages that call a function for their caller, as in `sync_to_async(mark_paid)(order)`.
 _CALLERS_OF_FUNCTIONS: Final = frozenset({"anyio", "asgiref", "asyncio", "concurrent", "threading"})

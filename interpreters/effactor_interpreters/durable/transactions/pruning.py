@@ -4,29 +4,24 @@ Invariant: we read the records first, and their runs afterwards. So if a run is 
 or has another secret, it is done with these records. It cannot be a run that has yet to start.
 """
 
-from __future__ import annotations
-
 import time
+from collections.abc import Callable
 from functools import partial
-from typing import TYPE_CHECKING, Protocol, TypeVar
+from typing import TYPE_CHECKING, Protocol
 
 from effactor_interpreters.durable.records.formats import RunTooNew
 from effactor_interpreters.durable.transactions.records import RecordKey, Records
 from effactor_interpreters.storage.values import from_json
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
     from effactor_interpreters.durable.engine import Engine
     from effactor_interpreters.durable.records.steps import JournalName
-
-A = TypeVar("A")
 
 
 class RecordDatabase(Protocol):
     """Access to the user's database through SQLAlchemy or Django."""
 
-    async def __call__(self, journal: JournalName, action: Callable[[Records], A], /) -> A:
+    async def __call__[A](self, journal: JournalName, action: Callable[[Records], A], /) -> A:
         """Call *action* with the records of *journal* in a short transaction, and commit."""
         ...
 

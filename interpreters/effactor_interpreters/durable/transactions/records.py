@@ -13,17 +13,15 @@ Invariants:
   conflict, through the pages of the index.
 """
 
-from __future__ import annotations
-
 import time
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Mapping, Sequence
-from typing import ClassVar, Final, NamedTuple, TypeAlias, final, override
+from typing import ClassVar, Final, NamedTuple, final, override
 
 from effactor_interpreters.storage.postgres.sessions import TERMINATE_SESSION, WAIT_FOR_DISK
 from effactor_interpreters.storage.transactions import Row
 
-Fetch: TypeAlias = Callable[[str, Mapping[str, object]], Sequence[Row]]
+type Fetch = Callable[[str, Mapping[str, object]], Sequence[Row]]
 """Runs SQL with parameters such as `:key` in the user's transaction, and returns its rows."""
 
 TABLE: Final = "effactor_transactions"

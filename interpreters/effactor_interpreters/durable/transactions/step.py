@@ -18,17 +18,16 @@ Rejected:
 * Recording exceptions. They have rolled back, so the journal suffices, and `retry` must run again.
 """
 
-from __future__ import annotations
-
 import asyncio
 import functools
 import inspect
 import pkgutil
 import threading
 import time
+from collections.abc import Awaitable, Callable, Generator
 from contextlib import closing
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, Any, TypeAlias, final, override
+from typing import Any, final, override
 
 from effactor._internal import lazy_annotations
 from effactor._internal.applications import add_application
@@ -38,8 +37,9 @@ from effactor._steps.running_calls import RunningCall, current_call
 from effactor._steps.scopes import KeyScope, current_scope
 from effactor.programs._call import builder_of_calls
 from effactor.programs._current_step import step_cancelled
+from effactor.programs._program import Program
 from effactor_interpreters.durable.performing.checkpoints import StepCheckpoints
-from effactor_interpreters.durable.records.steps import origin_of
+from effactor_interpreters.durable.records.steps import JournalName, origin_of
 from effactor_interpreters.durable.transactions.attempts import (
     Attempt,
     DurableCall,
@@ -47,20 +47,13 @@ from effactor_interpreters.durable.transactions.attempts import (
     current_attempt,
 )
 from effactor_interpreters.durable.transactions.plain_calls import refuse_plain_call
-from effactor_interpreters.durable.transactions.records import RecordKey
+from effactor_interpreters.durable.transactions.records import RecordKey, StoredRecord
 from effactor_interpreters.storage.transactions import as_key
 
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Generator
-
-    from effactor.programs._program import Program
-    from effactor_interpreters.durable.records.steps import JournalName
-    from effactor_interpreters.durable.transactions.records import StoredRecord
-
-NewAttempt: TypeAlias = "Callable[[str, DurableCall | None], Attempt]"
+type NewAttempt = Callable[[str, DurableCall | None], Attempt]
 """A factory that takes the function's name and its `DurableCall`, and returns an `Attempt`."""
 
-ReadRecord: TypeAlias = "Callable[[JournalName, RecordKey], Awaitable[StoredRecord | None]]"
+type ReadRecord = Callable[[JournalName, RecordKey], Awaitable[StoredRecord | None]]
 """Reads a record in a transaction of its own, and changes nothing."""
 
 

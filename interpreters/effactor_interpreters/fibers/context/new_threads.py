@@ -14,8 +14,6 @@ starts the thread. It can go when Python has context variables that threads do n
 https://github.com/python/cpython/blob/v3.14.0/Lib/threading.py
 """
 
-from __future__ import annotations
-
 import sys
 from contextvars import Context
 from functools import cache

@@ -1,8 +1,6 @@
 """OpenTelemetry spans around a program's asks, calls and publish operations."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 from effactor._internal.quoting import class_of
 from effactor._steps.scopes import current_scope
@@ -11,13 +9,9 @@ from effactor.programs._call import Call
 from effactor.programs._names import name_of_function
 from effactor.topics._operations import Publish
 from effactor_interpreters.fibers.context.propagation import CarryingFiber
-from effactor_interpreters.fibers.context.spans import CurrentSpan
+from effactor_interpreters.fibers.context.spans import CurrentSpan, Tracer
 from effactor_interpreters.fibers.context.topic_spans import publish_span
 from effactor_interpreters.fibers.outcomes import DEFECT, FAILURE, SUSPENDED, OperationFailed
-
-if TYPE_CHECKING:
-    from effactor_interpreters.fibers.context.spans import Tracer
-
 
 _OPERATIONS_WITH_SPANS: Final = (Ask, AskEphemeral, Call, Publish)
 

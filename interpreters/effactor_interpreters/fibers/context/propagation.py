@@ -16,29 +16,25 @@ Invariants:
   without spans.
 """
 
-from __future__ import annotations
-
-from collections.abc import Collection
+from collections.abc import Callable, Collection, Mapping
 from contextvars import Context, ContextVar, copy_context
 from functools import partial
 from typing import (
-    TYPE_CHECKING,
     Any,
     ClassVar,
     Final,
     Protocol,
-    TypeAlias,
-    TypeVar,
     final,
     override,
 )
 
 from effactor._internal.arguments import check_type
+from effactor.programs._exits import Exit
 from effactor.programs._names import name_of
 from effactor.programs._operation import Operation
 from effactor.programs._program import AnyProgram, ExitOf, Named
 from effactor.programs._retries import RetryAttempt
-from effactor_interpreters.fibers.context.spans import CurrentSpan
+from effactor_interpreters.fibers.context.spans import CurrentSpan, Tracer
 from effactor_interpreters.fibers.context.variables import (
     UNSET,
     Carried,
@@ -48,19 +44,10 @@ from effactor_interpreters.fibers.context.variables import (
     using_values,
 )
 from effactor_interpreters.fibers.fiber import Fiber, Owner_co
-from effactor_interpreters.fibers.frames import SPAN
+from effactor_interpreters.fibers.frames import SPAN, Entries, Frame
 from effactor_interpreters.fibers.owner import FiberOwner
 
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
-
-    from effactor.programs._exits import Exit
-    from effactor_interpreters.fibers.context.spans import Tracer
-    from effactor_interpreters.fibers.frames import Entries, Frame
-
-A = TypeVar("A")
-Owner = TypeVar("Owner", bound=FiberOwner)
-Propagate: TypeAlias = bool | Collection[ContextVar[Any]]
+type Propagate = bool | Collection[ContextVar[Any]]
 """Which context variables follow messages: all (True), none (False), or the listed ones."""
 
 # This key in OpenTelemetry's context marks work that a timer started.
@@ -134,11 +121,11 @@ class Carrier:
         }
         return context_with(kept | values)
 
-    def in_current_context(self, function: Callable[..., A]) -> Callable[..., A]:
+    def in_current_context[A](self, function: Callable[..., A]) -> Callable[..., A]:
         """Wrap *function* so that it runs in a copy of the current context."""
         return partial(copy_context().run, function) if self else function
 
-    def for_timer(self, function: Callable[..., A]) -> Callable[..., A]:
+    def for_timer[A](self, function: Callable[..., A]) -> Callable[..., A]:
         """Wrap a timer's callback so that it runs in a copy of the current context.
 
         If the current work was itself started by a timer, the callback starts a new trace.
@@ -184,7 +171,7 @@ class Carrier:
         trace_context = values.get(tracer.variable, tracer.empty_context)
         return values | {tracer.variable: tracer.propagate.extract(texts, trace_context)}
 
-    def fiber(
+    def fiber[Owner: FiberOwner](
         self, table: dict[type[Any], Any], owner: Owner, *, is_of_run: bool, is_reply: bool
     ) -> Fiber[Owner]:
         """Create the root fiber of a run or a handler, with the current context variables.
@@ -237,7 +224,7 @@ def _listed_in(propagate: Propagate) -> tuple[ContextVar[Any], ...]:
 class _FiberVariables(Protocol):
     """One fiber's own values of the context variables."""
 
-    def run(self, step: Callable[[], A], /) -> A:
+    def run[A](self, step: Callable[[], A], /) -> A:
         """Call *step* with the fiber's values set, and remember any changes that it makes."""
         ...
 
@@ -267,7 +254,7 @@ class _ListedValues:
         values = self._carrier.capture_listed() if self._values is None else self._values
         return _ListedValues(self._carrier, values, self._context)
 
-    def run(self, step: Callable[[], A], /) -> A:
+    def run[A](self, step: Callable[[], A], /) -> A:
         values = self._values or {}
 
         def run_here() -> A:
@@ -382,7 +369,7 @@ class CarryingFiber(Fiber[Owner_co]):
         self.span = None
         return span
 
-    def _with_values(self, step: Callable[[], A]) -> A:
+    def _with_values[A](self, step: Callable[[], A]) -> A:
         self._has_variables_set = True
         try:
             return self.variables.run(step)

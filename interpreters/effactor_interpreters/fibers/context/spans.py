@@ -5,11 +5,10 @@ like any other, so this module knows nothing about actors or fibers. We only eve
 and never reset it with a token, because a span may start in one context and end in another.
 """
 
-from __future__ import annotations
-
+from collections.abc import Iterable
 from contextvars import Context
 from importlib import import_module
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, Self, TypeAlias, final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, Self, final
 
 from effactor._internal.arguments import import_optional
 from effactor._internal.quoting import error_text
@@ -19,11 +18,9 @@ from effactor.programs._errors import Timeout
 from effactor_interpreters.fibers.outcomes import DEFECT, FAILURE, INTERRUPT, SUCCESS
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
-
     from effactor._internal.extra_types import TracerProvider
 
-SpanAttributes: TypeAlias = dict[str, str | int]
+type SpanAttributes = dict[str, str | int]
 
 _OUTCOMES: Final = {FAILURE: "failed", DEFECT: "raised", INTERRUPT: "interrupted"}
 # The key under which we store a `_NextSpan` in OpenTelemetry's context.

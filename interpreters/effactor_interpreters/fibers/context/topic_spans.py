@@ -5,18 +5,14 @@ span of each of its messages. It is also a child of the last of these spans, so 
 the message's whole path.
 """
 
-from __future__ import annotations
-
+from collections.abc import Awaitable, Callable, Sequence
 from typing import TYPE_CHECKING, Any, Final
 
-from effactor_interpreters.fibers.context.spans import CurrentSpan
+from effactor_interpreters.fibers.context.spans import CurrentSpan, SpanAttributes, Tracer
 from effactor_interpreters.fibers.outcomes import DEFECT
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Sequence
-
     from effactor.topics._broker import Batch
-    from effactor_interpreters.fibers.context.spans import SpanAttributes, Tracer
 
 MAX_LINKS: Final = 128
 """The maximum number of links on a batch's span. By default, the SDK drops any further links."""

@@ -27,19 +27,14 @@ https://github.com/django/asgiref/blob/3.14.0/asgiref/sync.py
 https://github.com/python-trio/sniffio/blob/v1.3.1/sniffio/_impl.py
 """
 
-from __future__ import annotations
-
+from collections.abc import Callable, Generator
 from contextlib import suppress
 from contextvars import Context, ContextVar, Token, copy_context
-from typing import TYPE_CHECKING, Any, Final, Generic, NamedTuple, Self, TypeAlias, TypeVar, final
+from typing import Any, Final, NamedTuple, Self, final
 
 from effactor._internal.context_managers import contextmanager
 
-if TYPE_CHECKING:
-    from collections.abc import Callable, Generator
-
-A = TypeVar("A")
-Carried: TypeAlias = dict[ContextVar[Any], Any]
+type Carried = dict[ContextVar[Any], Any]
 """A snapshot that maps context variables to their values."""
 
 INTERNAL_PREFIX: Final = "effactor_"
@@ -141,7 +136,7 @@ class PrivateContext:
         """Return a copy of this context for a child fiber."""
         return PrivateContext(self._context.copy())
 
-    def run(self, step: Callable[..., A], *arguments: object) -> A:
+    def run[A](self, step: Callable[..., A], *arguments: object) -> A:
         """Call *step* in this context, sharing only effactor's own variables with the caller."""
         of_caller = _internal_values(copy_context())
         self._context.run(_change_variables, self._internal, of_caller)
@@ -153,7 +148,7 @@ class PrivateContext:
 
 
 @final
-class PrivateSteps(Generic[A]):
+class PrivateSteps[A]:
     """Wraps a generator so that it always runs in a `PrivateContext`.
 
     Use it with `yield from`. This is a class and not a generator function, so that `frames_of` can

@@ -26,11 +26,10 @@ source, which does not reveal what a function returns.
 https://docs.python.org/3/library/sys.html#sys._getframe
 """
 
-from __future__ import annotations
-
 import sys
 from inspect import CO_GENERATOR
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast, final
+from types import FrameType
+from typing import Any, Final, NamedTuple, cast, final
 
 from returns.result import Success
 
@@ -41,17 +40,12 @@ from effactor.programs._exits import Succeeded
 from effactor.programs._forgotten import advice_for, unrun_program, unsent_message
 from effactor.programs._names import name_of
 from effactor.programs._operation import Operation
-from effactor.programs._program import Always, Block, FlatMap, Map
+from effactor.programs._program import Always, Block, FlatMap, Map, Program
 from effactor.programs._structure import defined_at, function_name, is_program, on_build
 from effactor_interpreters.fibers import frames as kinds
 from effactor_interpreters.fibers.diagnosis.fiber_watcher import running_fibers
 from effactor_interpreters.fibers.diagnosis.source_lines import frames_of
 from effactor_interpreters.fibers.fiber import Fiber
-
-if TYPE_CHECKING:
-    from types import FrameType
-
-    from effactor.programs._program import Program
 
 _ENGINE_LOOP: Final = Fiber.start.__code__
 # The kinds of a fiber's frames that pass a result on without looking at it.

@@ -1,15 +1,11 @@
 """Records of who waits for what in a `Deadlock`, from which its message is built."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Final, NamedTuple, override
+from collections.abc import Sequence
+from typing import Final, NamedTuple, override
 from weakref import WeakKeyDictionary
 
 from effactor.actors._errors import Deadlock
 from effactor_interpreters.fibers.diagnosis.phrases import join_phrases, phrase
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
 
 _MAX_SHOWN_HOLDERS: Final = 3
 """The maximum number of lock or permit holders that a deadlock message names for one wait."""

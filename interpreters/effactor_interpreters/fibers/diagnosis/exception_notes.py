@@ -5,9 +5,9 @@ be raised many times too, if it is a constant of a module. Then its notes, and i
 log, describe only the most recent time.
 """
 
-from __future__ import annotations
-
+from collections.abc import Sequence
 from traceback import extract_tb
+from types import TracebackType
 from typing import TYPE_CHECKING, Final, override
 
 from effactor._internal.shown_errors import get_logger, notes_of
@@ -15,9 +15,6 @@ from effactor.programs._errors import Failed
 from effactor_interpreters.fibers.diagnosis.user_code import EFFACTOR_FOLDERS
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
-    from types import TracebackType
-
     from effactor_interpreters.fibers.fiber import Fiber
 
 

@@ -4,8 +4,6 @@ A running fiber keeps its frames in a local variable, for speed. If there is a w
 also passes them to that watcher. Production has none.
 """
 
-from __future__ import annotations
-
 from contextvars import ContextVar
 from typing import TYPE_CHECKING, Final, final
 

@@ -5,14 +5,10 @@ known until the run has ended. An f-string or `str.join` would lose the mentions
 texts with `phrase` and `join_phrases`.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Self, final, override
+from collections.abc import Iterable
+from typing import Self, final, override
 
 from effactor._internal.annotated_text import AnnotatedText
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
 
 
 @final

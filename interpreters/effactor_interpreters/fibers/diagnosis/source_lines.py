@@ -1,9 +1,8 @@
 """Find the source line at which the user's code is waiting."""
 
-from __future__ import annotations
-
 import os
 import sys
+from collections.abc import Iterator
 from gc import get_referents
 from types import AsyncGeneratorType, CoroutineType, FrameType, GeneratorType
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
@@ -12,8 +11,6 @@ from effactor_interpreters.fibers.diagnosis.fiber_watcher import running_fibers
 from effactor_interpreters.fibers.diagnosis.user_code import is_user_file
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
-
     from effactor_interpreters.fibers.frames import Frame
 
 

@@ -4,8 +4,6 @@ Some keys can never match a call, but are callable. Without a check they would b
 functions passed to `free_call`, and silently ignored.
 """
 
-from __future__ import annotations
-
 import inspect
 import typing
 from collections.abc import Mapping, Sequence

@@ -4,8 +4,6 @@ The notes qualify class names with their module, because `requests`, for example
 `ConnectionError` that is not the builtin one.
 """
 
-from __future__ import annotations
-
 from traceback import extract_tb
 from typing import Final
 

@@ -14,21 +14,17 @@ Rejected: counting each local archive. `pip install wheels/*.whl` installs all l
 # pathlib loads slowly, and each interpreter imports this module.
 # ruff: noqa: PTH110, PTH118, PTH119, PTH120, PTH206, PTH208
 
-from __future__ import annotations
-
 import os
 import sys
+from collections.abc import Callable, Iterator, Mapping
 from functools import cache
 from importlib.util import find_spec
 from io import FileIO
 from os import listdir
 from os.path import exists
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from effactor._internal.applications import add_application, application_files, on_new_application
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Mapping
 
 
 def _folder_of(package: str) -> str:

@@ -16,13 +16,11 @@ The checks for `returns` are needed as long as its containers define `__iter__`:
 https://github.com/dry-python/returns/blob/0.30.0/returns/result.py
 """
 
-from __future__ import annotations
-
 import re
 from inspect import isawaitable
 from os.path import basename
-from types import GeneratorType
-from typing import TYPE_CHECKING, Any, Final
+from types import FrameType, GeneratorType, TracebackType
+from typing import Any, Final
 
 from returns.primitives.exceptions import UnwrapFailedError
 
@@ -37,9 +35,6 @@ from effactor.programs._structure import (
     is_program,
 )
 from effactor_interpreters.fibers.diagnosis.exception_notes import note
-
-if TYPE_CHECKING:
-    from types import FrameType, TracebackType
 
 PROGRAM_ITERATOR: Final[str] = vars(Program)["__iter__"].__qualname__
 """The name of the generator to which `yield from program` delegates."""

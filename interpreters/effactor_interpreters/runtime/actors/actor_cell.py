@@ -16,17 +16,19 @@ Rejected:
 * Eager tasks. Each ask would need a task of its own.
 """
 
-from __future__ import annotations
-
 from asyncio import CancelledError, Future, Task
+from collections.abc import Callable
+from contextvars import Context
 from functools import partial
 from threading import get_ident
-from typing import TYPE_CHECKING, Any, Final, cast, override
+from typing import Any, Final, cast, override
 
 from effactor._internal.arguments import Duration
 from effactor._internal.quoting import quoted
 from effactor._steps.scopes import get_current_scope
+from effactor.actors._actor import Actor
 from effactor.actors._checks import check_stop_mode
+from effactor.actors._envelope import SendOptions
 from effactor.actors._message import PLAIN_REPLY_TYPES
 from effactor.actors._ref import ActorRef, HowToStop
 from effactor.programs._program import Program, Pure
@@ -68,7 +70,7 @@ from effactor_interpreters.runtime.state.handler_outcomes import (
 from effactor_interpreters.runtime.state.held_sends import try_hold
 from effactor_interpreters.runtime.state.loop_checks import check_on_loop
 from effactor_interpreters.runtime.state.replies import EndCallback, ProgramWait, Wait, wait_for
-from effactor_interpreters.runtime.state.runs import acting_as, result_for_caller
+from effactor_interpreters.runtime.state.runs import Sender, acting_as, result_for_caller
 from effactor_interpreters.runtime.state.system import System
 from effactor_interpreters.runtime.state.thread_turn import also_in_threads
 from effactor_interpreters.runtime.threads.from_threads import ask_from_thread, tell_from_thread
@@ -78,15 +80,6 @@ from effactor_interpreters.runtime.turns.current_task import (
 )
 from effactor_interpreters.runtime.turns.run_queue import TELL_THRESHOLD
 from effactor_interpreters.runtime.turns.turn import IDLE, STOPPED
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from contextvars import Context
-
-    from effactor.actors._actor import Actor
-    from effactor.actors._envelope import SendOptions
-    from effactor_interpreters.runtime.state.runs import Sender
-
 
 _ITERABLE_WORK: Final = frozenset({COROUTINE, Future, Task})
 """The awaitables that `yield from` accepts without a wrapper."""

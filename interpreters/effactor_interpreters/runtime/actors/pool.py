@@ -3,16 +3,20 @@
 Which worker gets the next message is decided in `router.py`.
 """
 
-from __future__ import annotations
-
+from collections.abc import Callable
+from contextvars import Context
 from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Any, cast, final, override
 
+from effactor.actors._actor import Actor
+from effactor.actors._behavior import Behavior
+from effactor.actors._pool import Pool
 from effactor_interpreters.runtime.actors.router import Routee, Router
 from effactor_interpreters.runtime.lifecycle.idle_and_self_stop import policy_of, stop_by_policy
 from effactor_interpreters.runtime.lifecycle.join import when_stopped
 from effactor_interpreters.runtime.lifecycle.restart import Unstarted
+from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.envelope import (
     ACTS_FOR,
     MessageEnvelope,
@@ -26,14 +30,7 @@ from effactor_interpreters.runtime.turns.current_task import Steps, coroutine
 from effactor_interpreters.runtime.turns.turn import IDLE
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-    from contextvars import Context
-
-    from effactor.actors._actor import Actor
-    from effactor.actors._behavior import Behavior
-    from effactor.actors._pool import Pool
     from effactor_interpreters.runtime.actors.configured import ConfiguredCell
-    from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.configuration import ThreadRunner
 
 

@@ -1,14 +1,16 @@
 """`RemoteCell`: the proxy of an actor in another process. It sends messages to that actor."""
 
-from __future__ import annotations
-
+from asyncio import Future
+from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Never, final, override
 
 from effactor.actors._actor import Actor
 from effactor.actors._checks import check_options
+from effactor.actors._envelope import SendOptions
 from effactor.actors._errors import ActorStopped, AskLost
 from effactor.actors._ref import ActorRef
+from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.runtime.actors.actor_cell import ActorCell
 from effactor_interpreters.runtime.asking.ask import tell_in_envelope
 from effactor_interpreters.runtime.asking.subtasks import new_envelope
@@ -21,16 +23,10 @@ from effactor_interpreters.runtime.state.dead_letters import (
 )
 from effactor_interpreters.runtime.state.envelope import MessageEnvelope
 from effactor_interpreters.runtime.state.held_sends import try_hold
+from effactor_interpreters.runtime.state.runs import Sender
+from effactor_interpreters.runtime.state.system import System
 
 if TYPE_CHECKING:
-    from asyncio import Future
-    from collections.abc import Callable
-
-    from effactor.actors._envelope import SendOptions
-    from effactor_interpreters.fibers.fiber import Fiber
-    from effactor_interpreters.runtime.state.runs import Sender
-    from effactor_interpreters.runtime.state.system import System
-
     Send = Callable[[MessageEnvelope], None]
 
 

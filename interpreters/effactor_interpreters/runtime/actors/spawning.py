@@ -1,15 +1,16 @@
 """Spawning: make an actor and the right kind of cell for it, and start it."""
 
-from __future__ import annotations
-
 import math
 from asyncio import CancelledError
+from collections.abc import Callable
+from contextvars import Context
 from dataclasses import replace
 from functools import partial
-from typing import TYPE_CHECKING, Any, TypeVar, cast
+from typing import Any, cast
 
 from effactor._internal.lazy_annotations import signature
 from effactor._internal.quoting import quoted
+from effactor.actors._actor import Actor
 from effactor.actors._checks import check_spawn
 from effactor.actors._class_mistakes import refuse_shared_containers
 from effactor.actors._errors import ActorStopped, NameTaken
@@ -18,6 +19,7 @@ from effactor.actors._pool import Pool, PoolFront
 from effactor.actors._ref import ActorRef
 from effactor.actors._spawn_options import DEFAULT, Props
 from effactor_interpreters.fibers.context.variables import application_values, context_with
+from effactor_interpreters.runtime.actors.actor_cell import ActorCell
 from effactor_interpreters.runtime.actors.configured import ConfiguredCell
 from effactor_interpreters.runtime.actors.plain import PlainCell
 from effactor_interpreters.runtime.actors.pool import PoolRouter
@@ -26,28 +28,19 @@ from effactor_interpreters.runtime.asking.subtasks import mark_start
 from effactor_interpreters.runtime.lifecycle.idle_and_self_stop import policy_of
 from effactor_interpreters.runtime.lifecycle.join import join
 from effactor_interpreters.runtime.lifecycle.start_and_stop import close, mark_stopped, new_instance
+from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.closed_mailbox import why_stopped
 from effactor_interpreters.runtime.state.configuration import Configuration
 from effactor_interpreters.runtime.state.envelope import Question
 from effactor_interpreters.runtime.state.mailbox import inbox_at_server
 from effactor_interpreters.runtime.state.replies import START_OF, new_reply, outcome
+from effactor_interpreters.runtime.state.system import System
 from effactor_interpreters.runtime.state.system_messages import START, stop_of_interrupted_spawn
 from effactor_interpreters.runtime.threads.dispatchers import dispatchers_of
 from effactor_interpreters.runtime.turns.turn import STOPPED
 
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from contextvars import Context
 
-    from effactor.actors._actor import Actor
-    from effactor_interpreters.runtime.actors.actor_cell import ActorCell
-    from effactor_interpreters.runtime.state.cell import Cell
-    from effactor_interpreters.runtime.state.system import System
-
-M = TypeVar("M")
-
-
-async def spawn(
+async def spawn[M](
     system: System,
     parent: Cell | None,
     factory: Callable[[], Actor[M]],

@@ -11,21 +11,30 @@ A graceful shutdown still starts incarnations, for the messages that its `Shutdo
 system that holds all activations.
 """
 
-from __future__ import annotations
-
 from asyncio import CancelledError
+from collections.abc import Callable
 from dataclasses import dataclass, field, replace
-from typing import TYPE_CHECKING, Any, Final, TypeAlias, cast, final, override
+from typing import Any, Final, cast, final, override
 
 from effactor._internal.exception_parts import own_copy
 from effactor._internal.lazy_annotations import signature
 from effactor._internal.quoting import quoted
+from effactor.actors._actor import Actor
 from effactor.actors._errors import ActorStopped
 from effactor.actors._mailbox_order_and_overflow import FifoInbox, Full
 from effactor.actors._ref import ActorRef
-from effactor.actors._spawn_options import props
-from effactor.actors._virtual import ROOT, Address, VirtualId, checked_virtual_id, kind_of
+from effactor.actors._spawn_options import Props, SpawnOptions, props
+from effactor.actors._supervision import AfterIdle
+from effactor.actors._virtual import (
+    ROOT,
+    Address,
+    RegistryStore,
+    VirtualId,
+    checked_virtual_id,
+    kind_of,
+)
 from effactor_interpreters.fibers.outcomes import FATAL
+from effactor_interpreters.fibers.timer_handle import TimerHandle
 from effactor_interpreters.fibers.timer_labels import TimeoutLabel
 from effactor_interpreters.runtime.actors.configured import ConfiguredCell
 from effactor_interpreters.runtime.actors.router import HANDLERS_TIMEOUT
@@ -36,6 +45,7 @@ from effactor_interpreters.runtime.lifecycle.shutdown_gate import (
     gate_for_virtual_actors,
 )
 from effactor_interpreters.runtime.lifecycle.start_and_stop import close, mark_stopped
+from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.dead_letters import (
     Refusal,
     refuse,
@@ -50,22 +60,12 @@ from effactor_interpreters.runtime.state.replies import (
     handler_failed,
     redirect,
 )
+from effactor_interpreters.runtime.state.system import System
 from effactor_interpreters.runtime.state.system_messages import START, SystemMessage
 from effactor_interpreters.runtime.turns.current_task import Steps, coroutine
 from effactor_interpreters.runtime.turns.turn import STOPPED
 
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor.actors._actor import Actor
-    from effactor.actors._spawn_options import Props, SpawnOptions
-    from effactor.actors._supervision import AfterIdle
-    from effactor.actors._virtual import RegistryStore
-    from effactor_interpreters.fibers.timer_handle import TimerHandle
-    from effactor_interpreters.runtime.state.cell import Cell
-    from effactor_interpreters.runtime.state.system import System
-
-Kind: TypeAlias = "type[Actor[Any]]"
+type Kind = type[Actor[Any]]
 
 _MAX_FUTILE_STARTS: Final = 100
 """How many times in a row a virtual actor may start and stop without handling its oldest message.

@@ -10,27 +10,21 @@ So the restart removes those watches. A `Terminated` that was already made may w
 in a mailbox, so it carries the flag by which a restart cancels the messages of the actor's timers.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Any, Final
+from collections.abc import Callable
+from typing import Any, Final
 
 from effactor.actors._message import Terminated
+from effactor.actors._ref import ActorRef
 from effactor.actors._spawn_join_watch import Unwatch, Watch
+from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.runtime.actors.finding import known_cell, no_actor_error
 from effactor_interpreters.runtime.lifecycle.start_and_stop import forget_watch, send_notice
+from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.envelope import in_envelope
-from effactor_interpreters.runtime.state.runs import actor_of
+from effactor_interpreters.runtime.state.runs import Sender, actor_of
 from effactor_interpreters.runtime.state.system_messages import DeathNotice
+from effactor_interpreters.runtime.turns.current_task import Steps
 from effactor_interpreters.runtime.turns.turn import STOPPED
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor.actors._ref import ActorRef
-    from effactor_interpreters.fibers.fiber import Fiber
-    from effactor_interpreters.runtime.state.cell import Cell
-    from effactor_interpreters.runtime.state.runs import Sender
-    from effactor_interpreters.runtime.turns.current_task import Steps
 
 
 def tell_watcher(cell: Cell, notice: DeathNotice) -> Steps[None]:

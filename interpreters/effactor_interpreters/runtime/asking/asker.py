@@ -1,21 +1,19 @@
 """`Asker`: computes an ask's effective timeout, and checks whether the ask would deadlock."""
 
-from __future__ import annotations
-
 import math
 from typing import TYPE_CHECKING, final
 
 from effactor._internal.arguments import Duration, checked_timeout
 from effactor.actors._checks import check_options
+from effactor.actors._envelope import SendOptions
+from effactor.actors._errors import Deadlock
+from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.runtime.asking import deadlocks
 from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.replies import END_OF
+from effactor_interpreters.runtime.state.runs import Sender
 
 if TYPE_CHECKING:
-    from effactor.actors._envelope import SendOptions
-    from effactor.actors._errors import Deadlock
-    from effactor_interpreters.fibers.fiber import Fiber
-    from effactor_interpreters.runtime.state.runs import Sender
     from effactor_interpreters.runtime.state.system import System
 
 

@@ -1,28 +1,19 @@
 """`Channel`: a bounded buffer through which any code feeds a stream."""
 
-from __future__ import annotations
-
-from asyncio import CancelledError, Future, get_running_loop
+from asyncio import AbstractEventLoop, CancelledError, Future, get_running_loop
 from collections import deque
 from collections.abc import Iterator
-from typing import TYPE_CHECKING, Any, Literal, TypeVar, final, get_args, override
+from typing import Any, Literal, final, get_args, override
 
 from effactor._internal.arguments import check_choice, check_type, count
 from effactor.actors._errors import ChannelClosed, ChannelFull
 from effactor_interpreters.runtime.asking.reply_consumers import Pulled
 
-if TYPE_CHECKING:
-    from asyncio import AbstractEventLoop
-
-
-A = TypeVar("A")
-
-
 Overflow = Literal["block", "reject", "drop_newest", "drop_oldest"]
 
 
 @final
-class Channel(Pulled[A]):
+class Channel[A](Pulled[A]):
     """A bounded buffer of items for one consumer: `stream_of(channel)`, or `async for`.
 
     When the consumer ends, the channel is closed. All calls must be on the thread of one event

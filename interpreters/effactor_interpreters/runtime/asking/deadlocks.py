@@ -11,12 +11,11 @@ reply waits for its consumer to take items. An `ExternalConsumer` represents tha
 chain.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Protocol, TypeAlias, cast
+from typing import TYPE_CHECKING, Protocol, cast
 from weakref import WeakKeyDictionary, ref
 
+from effactor.actors._errors import Deadlock
 from effactor_interpreters.fibers.diagnosis.endless_waits import (
     AwaitedReply,
     EndlessWait,
@@ -28,7 +27,9 @@ from effactor_interpreters.runtime.state.replies import (
     ROOM_OF,
     TAKING,
     FiberWait,
+    Reply,
     Wait,
+    WaitEdge,
     WaitReason,
     subject,
     when_settled,
@@ -37,13 +38,11 @@ from effactor_interpreters.runtime.state.runs import ProgramRun
 from effactor_interpreters.runtime.turns.current_task import current_tasks
 
 if TYPE_CHECKING:
-    from effactor.actors._errors import Deadlock
     from effactor_interpreters.runtime.state.cell import Cell
-    from effactor_interpreters.runtime.state.replies import Reply, WaitEdge
     from effactor_interpreters.runtime.state.system import System
 
 
-Party: TypeAlias = "Cell | ExternalConsumer"
+type Party = Cell | ExternalConsumer
 """Anything that can be part of a deadlock: an actor, or a task or run that reads a stream."""
 
 

@@ -8,18 +8,14 @@ Rejected: `==` on the arguments. It skips a dataclass's fields with `compare=Fal
 may have changed its arguments by the time that the next agent gets a fresh, equal copy.
 """
 
-from __future__ import annotations
-
+from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, is_dataclass
 from functools import partial
 from types import FunctionType
-from typing import TYPE_CHECKING, cast, final
+from typing import cast, final
 
 from effactor._internal.attributes import variables_of
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping
 
 
 @final

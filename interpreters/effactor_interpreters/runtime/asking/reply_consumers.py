@@ -1,43 +1,37 @@
 """The consumer's end of a streamed reply: `ref.ask_stream(message)` and `free_ask_stream`."""
 
-from __future__ import annotations
-
 from asyncio import CancelledError, Future
 from collections.abc import Callable, Iterator
 from functools import partial
 from threading import get_ident
-from typing import TYPE_CHECKING, Any, NoReturn, TypeVar, override
+from typing import Any, NoReturn, override
 
 from effactor.actors._envelope import SendOptions
 from effactor.streams._iterated import Iterated
 from effactor.streams._running import nothing_to_acknowledge
+from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.fibers.timer_labels import ask_timeout_label
 from effactor_interpreters.runtime.asking.asker import Asker, ask_seconds
 from effactor_interpreters.runtime.asking.deadlocks import Party, external_consumer
 from effactor_interpreters.runtime.asking.streamed_reply import StreamedReply
 from effactor_interpreters.runtime.asking.subtasks import new_envelope
+from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.loop_checks import check_on_loop
 from effactor_interpreters.runtime.state.replies import (
     FiberWait,
     Wait,
+    WaitEdge,
     new_reply,
     outcome,
     subject,
     when_settled,
 )
+from effactor_interpreters.runtime.state.runs import Sender
+from effactor_interpreters.runtime.state.system import System
 from effactor_interpreters.runtime.turns.current_task import current_tasks
 
-if TYPE_CHECKING:
-    from effactor_interpreters.fibers.fiber import Fiber
-    from effactor_interpreters.runtime.state.cell import Cell
-    from effactor_interpreters.runtime.state.replies import WaitEdge
-    from effactor_interpreters.runtime.state.runs import Sender
-    from effactor_interpreters.runtime.state.system import System
 
-T = TypeVar("T")
-
-
-class Pulled(Iterated[T]):
+class Pulled[T](Iterated[T]):
     """A source of items. Streams read it in batches with `_pull`, and `async for` item by item."""
 
     def _pull(self) -> Iterator[T] | Future[Iterator[T]] | None:

@@ -3,10 +3,16 @@
 Both classes implement the `Opened` protocol, as do `Channel` and a topic's messages.
 """
 
-from __future__ import annotations
-
-from asyncio import CancelledError, Future, wait
-from collections.abc import AsyncIterable, Iterator
+from asyncio import AbstractEventLoop, CancelledError, Future, Task, wait
+from collections.abc import (
+    AsyncIterable,
+    AsyncIterator,
+    Awaitable,
+    Callable,
+    Generator,
+    Iterable,
+    Iterator,
+)
 from contextvars import copy_context
 from itertools import chain, islice
 from types import coroutine
@@ -17,9 +23,6 @@ from effactor_interpreters.runtime.state.replies import settle
 from effactor_interpreters.runtime.turns.turn import as_task
 
 if TYPE_CHECKING:
-    from asyncio import AbstractEventLoop, Task
-    from collections.abc import AsyncIterator, Awaitable, Callable, Generator, Iterable
-
     from effactor_interpreters.runtime.state.system import System
 
 

@@ -5,13 +5,13 @@ taken. So nothing is buffered without a bound. A stream is also the reply object
 settled when the handler returns or raises, but the consumer sees that only after all items.
 """
 
-from __future__ import annotations
-
+import asyncio
 from asyncio import CancelledError
 from collections import deque
+from collections.abc import AsyncGenerator, Callable, Coroutine
 from functools import partial
 from sys import maxsize
-from typing import TYPE_CHECKING, Any, Final, cast, override
+from typing import Any, Final, cast, override
 from weakref import ref
 
 from effactor.actors._errors import AskCancelled, AskTimeout, Deadlock
@@ -27,17 +27,16 @@ from effactor_interpreters.runtime.asking.deadlocks import (
 from effactor_interpreters.runtime.backlog.stale_asks import start_expiry_timer
 from effactor_interpreters.runtime.lifecycle.join import call_when_stopped
 from effactor_interpreters.runtime.state.cell import Cell
-from effactor_interpreters.runtime.state.envelope import MessageEnvelope, item_of
-from effactor_interpreters.runtime.state.replies import TAKING, Callback, Wait, outcome
+from effactor_interpreters.runtime.state.envelope import ItemSink, MessageEnvelope, item_of
+from effactor_interpreters.runtime.state.replies import (
+    TAKING,
+    Callback,
+    Reply,
+    Wait,
+    WaitEdge,
+    outcome,
+)
 from effactor_interpreters.runtime.turns.turn import IDLE, QUEUED, STOPPED
-
-if TYPE_CHECKING:
-    import asyncio
-    from collections.abc import AsyncGenerator, Callable, Coroutine
-
-    from effactor_interpreters.runtime.state.envelope import ItemSink
-    from effactor_interpreters.runtime.state.replies import Reply, WaitEdge
-
 
 END: Final = Marker("END")
 """The reply value that marks the end of a generator handler's items."""

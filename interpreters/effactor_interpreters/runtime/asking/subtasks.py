@@ -21,16 +21,16 @@ Rejected: an id for every message of a step. A persistent actor would then answe
 with its stored reply.
 """
 
-from __future__ import annotations
-
+from contextvars import Context
 from dataclasses import replace
 from typing import TYPE_CHECKING, cast
 
 from effactor._steps.checkpoints import CheckpointId
-from effactor._steps.scopes import current_scope
+from effactor._steps.keys import StepKey
+from effactor._steps.scopes import KeyScope, current_scope
 from effactor._steps.subtasks import SubtaskId, retried_subtasks
 from effactor._steps.work import unstored_work
-from effactor.actors._envelope import SendOptions
+from effactor.actors._envelope import MessageKind, SendOptions
 from effactor.actors._task import Task
 from effactor.actors._virtual import ROOT
 from effactor.topics._errors import Unencodable
@@ -45,11 +45,6 @@ from effactor_interpreters.runtime.state.ask_ids import current_ask_ids
 from effactor_interpreters.runtime.state.envelope import MessageEnvelope
 
 if TYPE_CHECKING:
-    from contextvars import Context
-
-    from effactor._steps.keys import StepKey
-    from effactor._steps.scopes import KeyScope
-    from effactor.actors._envelope import MessageKind
     from effactor_interpreters.fibers.attempts import Attempts, SharedKey
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.runs import Sender

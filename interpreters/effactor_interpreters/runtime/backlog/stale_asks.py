@@ -1,20 +1,16 @@
 """Asks that wait in vain: cancelled ones are removed from the mailbox, and expired ones fail."""
 
-from __future__ import annotations
-
 from collections import deque
 from typing import TYPE_CHECKING, Final, cast
 
 from effactor_interpreters.runtime.state.dead_letters import Refusal, refuse
 from effactor_interpreters.runtime.state.envelope import MessageEnvelope, unpack_item
-from effactor_interpreters.runtime.state.mailbox import MessageQueue
-from effactor_interpreters.runtime.state.replies import when_settled
+from effactor_interpreters.runtime.state.mailbox import CellMailbox, MessageQueue
+from effactor_interpreters.runtime.state.replies import Reply, when_settled
 from effactor_interpreters.runtime.state.system_messages import SystemMessage
 
 if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.cell import Cell
-    from effactor_interpreters.runtime.state.mailbox import CellMailbox
-    from effactor_interpreters.runtime.state.replies import Reply
 
 
 _ITEMS_FOR_EACH_CANCELLED: Final = 32

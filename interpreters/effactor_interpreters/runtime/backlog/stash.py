@@ -4,12 +4,12 @@
 handler has ended, because only the driver has the message's reply object.
 """
 
-from __future__ import annotations
-
 from collections import deque
+from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, Final, cast
 
 from effactor.actors._stash_and_become import Stash, UnstashAll
+from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.runtime.backlog.stale_asks import start_expiry_timer
 from effactor_interpreters.runtime.backlog.timer_pause import on_work_waiting
 from effactor_interpreters.runtime.state.envelope import (
@@ -19,19 +19,13 @@ from effactor_interpreters.runtime.state.envelope import (
     unpack_item,
 )
 from effactor_interpreters.runtime.state.handler_outcomes import NO_MESSAGE, STASHED
-from effactor_interpreters.runtime.state.mailbox import MessageQueue, inbox_at_server
-from effactor_interpreters.runtime.state.replies import note_worker
-from effactor_interpreters.runtime.state.runs import actor_of
+from effactor_interpreters.runtime.state.mailbox import CellMailbox, MessageQueue, inbox_at_server
+from effactor_interpreters.runtime.state.replies import Reply, note_worker
+from effactor_interpreters.runtime.state.runs import Sender, actor_of
 from effactor_interpreters.runtime.state.system_messages import SystemMessage
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.runtime.state.cell import Cell
-    from effactor_interpreters.runtime.state.mailbox import CellMailbox
-    from effactor_interpreters.runtime.state.replies import Reply
-    from effactor_interpreters.runtime.state.runs import Sender
 
 
 def _stash(_operation: object, fiber: Fiber[Sender]) -> None:

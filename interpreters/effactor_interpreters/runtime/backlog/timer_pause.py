@@ -22,8 +22,7 @@ Rejected:
   busy.
 """
 
-from __future__ import annotations
-
+from collections.abc import Callable
 from contextvars import Context, copy_context
 from typing import TYPE_CHECKING, Final, NamedTuple, final
 
@@ -31,8 +30,6 @@ from effactor_interpreters.runtime.state.envelope import envelope_of
 from effactor_interpreters.runtime.state.parts import Part
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.system import System
 

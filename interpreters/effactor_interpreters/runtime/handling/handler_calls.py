@@ -1,18 +1,16 @@
 """Call the handler for a message in an envelope: on the loop, in a thread, or as a stream."""
 
-from __future__ import annotations
-
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from effactor.actors._behavior import NoGuardHolds
 from effactor_interpreters.runtime.handling.slow_handlers import StepTimer
+from effactor_interpreters.runtime.state.envelope import MessageEnvelope
 from effactor_interpreters.runtime.state.handler_outcomes import COROUTINE, STASHED
 from effactor_interpreters.runtime.turns.current_task import Steps, coroutine
 
 if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.cell import Cell
-    from effactor_interpreters.runtime.state.envelope import MessageEnvelope
 
 
 def call_handler(

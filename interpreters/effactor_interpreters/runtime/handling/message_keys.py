@@ -1,11 +1,10 @@
 """Derive a handler's idempotency key from the id of its message."""
 
-from __future__ import annotations
-
 import weakref
 from functools import partial
 from typing import TYPE_CHECKING
 
+from effactor._steps.checkpoints import CheckpointRecords
 from effactor._steps.scopes import KeyScope
 from effactor._steps.subtasks import SubtaskId
 from effactor._steps.work import KeyedWork, UnstoredWork
@@ -15,7 +14,6 @@ from effactor_interpreters.runtime.persistence.encoding import encoding_of
 from effactor_interpreters.runtime.persistence.persistent_classes import class_in_keys, is_stable
 
 if TYPE_CHECKING:
-    from effactor._steps.checkpoints import CheckpointRecords
     from effactor._steps.keys import StepKey
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.envelope import MessageEnvelope

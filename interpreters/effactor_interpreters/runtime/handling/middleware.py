@@ -8,15 +8,15 @@ that has not reached the handler; `HANDLER_RUNS`; a `Wait` for the end of a hand
 its middleware; or None.
 """
 
-from __future__ import annotations
-
+from collections.abc import Callable
 from functools import partial
 from inspect import CORO_CREATED, getcoroutinestate, isawaitable, iscoroutine
 from types import GeneratorType
-from typing import TYPE_CHECKING, Any, Final, cast
+from typing import Any, Final, cast
 
 from effactor._internal.quoting import outlined
 from effactor._steps.scopes import new_attempt
+from effactor.actors._envelope import Middleware, Next
 from effactor.actors._message import PLAIN_REPLY_TYPES
 from effactor_interpreters.fibers.outcomes import Marker
 from effactor_interpreters.runtime.handling.handler_calls import call_handler, finish_work
@@ -25,11 +25,6 @@ from effactor_interpreters.runtime.state.envelope import MessageEnvelope
 from effactor_interpreters.runtime.state.handler_outcomes import COROUTINE
 from effactor_interpreters.runtime.state.replies import Wait, settle, wait_for
 from effactor_interpreters.runtime.turns.current_task import Steps, coroutine
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor.actors._envelope import Middleware, Next
 
 HANDLER_RUNS: Final = Marker("HANDLER_RUNS")
 

@@ -5,11 +5,10 @@ that need them: the outer one sets the sender's context variables and makes a sp
 handles cancellation tokens, the time to live, streamed replies and the stop policy.
 """
 
-from __future__ import annotations
-
 from asyncio import CancelledError
 from typing import TYPE_CHECKING, Any
 
+from effactor._steps.scopes import KeyScope
 from effactor._steps.subtasks import SubtaskId
 from effactor._steps.work import unstored_work
 from effactor.actors._message import PLAIN_REPLY_TYPES, is_declared
@@ -17,6 +16,7 @@ from effactor.events import Delivered, HandlerRaised, Replied
 from effactor_interpreters.fibers.context.spans import CurrentSpan
 from effactor_interpreters.fibers.context.topic_spans import process_span
 from effactor_interpreters.fibers.context.variables import (
+    Carried,
     PrivateContext,
     PrivateSteps,
     using_values,
@@ -47,8 +47,6 @@ from effactor_interpreters.runtime.state.handler_outcomes import COROUTINE, STAS
 from effactor_interpreters.runtime.turns.current_task import Steps, coroutine
 
 if TYPE_CHECKING:
-    from effactor._steps.scopes import KeyScope
-    from effactor_interpreters.fibers.context.variables import Carried
     from effactor_interpreters.runtime.state.cell import Cell
 
 # Handlers return values of any type, and pyright cannot follow what a driver's coroutine returns.

@@ -3,8 +3,7 @@
 Only a system with a limit pays for this: `ActorSystem(slow=0.1)`, or one in asyncio's debug mode.
 """
 
-from __future__ import annotations
-
+from collections.abc import Callable, Coroutine, Generator
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, final
 
@@ -12,8 +11,6 @@ from effactor._internal.quoting import class_of
 from effactor_interpreters.runtime.state.envelope import envelope_of
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Coroutine, Generator
-
     from effactor_interpreters.runtime.state.cell import Cell
 
 

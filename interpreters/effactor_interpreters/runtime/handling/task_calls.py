@@ -18,36 +18,31 @@ Rejected:
 * An eager start with a task factory, which need not accept the argument.
 """
 
-from __future__ import annotations
-
 import asyncio
 from asyncio import CancelledError, iscoroutine, isfuture
+from collections.abc import Awaitable, Callable, Coroutine
 from dataclasses import dataclass
 from types import CoroutineType
 from typing import TYPE_CHECKING, Any, Final, Never, final
 
 from effactor._internal.shown_errors import get_logger
+from effactor._steps.running_calls import RunningCall
 from effactor._steps.scopes import get_current_scope
 from effactor.programs._call import Call, error_of_unrun_step
 from effactor.programs._exits import Interrupted
 from effactor.programs._names import name_of_function
+from effactor.programs._operation import Operation
 from effactor_interpreters.fibers.attempts import keep_key
-from effactor_interpreters.fibers.fiber import describe_without_text
+from effactor_interpreters.fibers.fiber import Fiber, describe_without_text
 from effactor_interpreters.fibers.outcomes import OperationFailed
 from effactor_interpreters.fibers.parallel import BranchGroup
 from effactor_interpreters.fibers.timeouts import TimeoutWait
+from effactor_interpreters.fibers.timer_handle import TimerHandle
 from effactor_interpreters.fibers.timer_labels import TimeoutLabel
 from effactor_interpreters.runtime.state.owning_systems import call_within
-from effactor_interpreters.runtime.state.runs import ProgramRun
+from effactor_interpreters.runtime.state.runs import ProgramRun, Sender
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Coroutine
-
-    from effactor._steps.running_calls import RunningCall
-    from effactor.programs._operation import Operation
-    from effactor_interpreters.fibers.fiber import Fiber
-    from effactor_interpreters.fibers.timer_handle import TimerHandle
-    from effactor_interpreters.runtime.state.runs import Sender
     from effactor_interpreters.runtime.state.system import System
 
 _LOG = get_logger("effactor.program")

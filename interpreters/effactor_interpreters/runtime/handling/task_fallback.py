@@ -6,24 +6,19 @@ The module sets one private flag on a task. We do not check that the flag exists
 asyncio merely logs an extra line.
 """
 
-from __future__ import annotations
-
+import asyncio
 from asyncio import CancelledError
+from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, final, override
+from typing import Any, final, override
 from weakref import WeakKeyDictionary
 
 from effactor_interpreters.runtime.handling.driver import batch
+from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.replies import Wait, settle
 from effactor_interpreters.runtime.turns.current_task import Steps, coroutine
 from effactor_interpreters.runtime.turns.turn import Driver
-
-if TYPE_CHECKING:
-    import asyncio
-    from collections.abc import Callable
-
-    from effactor_interpreters.runtime.state.cell import Cell
 
 
 class TaskDriver(Driver):

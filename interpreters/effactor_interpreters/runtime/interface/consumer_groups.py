@@ -1,22 +1,18 @@
 """`ConsumerGroups`: the topics of a system, for a library that reads them without actors."""
 
-from __future__ import annotations
+from collections.abc import Callable, Collection, Mapping, Sequence
+from typing import TYPE_CHECKING, Any, Final, Protocol, final
 
-from typing import TYPE_CHECKING, Any, Final, Protocol, TypeAlias, final
-
+from effactor.topics._broker import Batch, BrokerBackend, Output
+from effactor.topics._codecs import Codec, Encoded
+from effactor.topics._topic import Subscription, Topic
 from effactor_interpreters.runtime.persistence.encoding import encoding_of
-from effactor_interpreters.runtime.system.actor_system import system_of
+from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
 from effactor_interpreters.runtime.topics.message_loops import GroupSource, Messages
 from effactor_interpreters.runtime.topics.system_topics import topics_of
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Collection, Mapping, Sequence
-
-    from effactor.topics._broker import Batch, BrokerBackend, Output
-    from effactor.topics._codecs import Codec, Encoded
-    from effactor.topics._topic import Subscription, Topic
     from effactor_interpreters.runtime.interface.losses import Loss
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
     from effactor_interpreters.runtime.topics.subscriptions import MessageLoop
 
 
@@ -117,7 +113,7 @@ class FailedAttempts(Protocol):
         ...
 
 
-OpenedMessages: TypeAlias = Messages
+type OpenedMessages = Messages
 """A topic's messages, usable as a stream's source or directly in `async for`."""
 
 

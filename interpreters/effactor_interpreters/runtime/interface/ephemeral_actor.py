@@ -1,26 +1,20 @@
 """`EphemeralActor`: an actor that a library starts for one request, and stops afterwards."""
 
-from __future__ import annotations
-
+from asyncio import Future
+from collections.abc import AsyncIterator, Callable
 from math import inf
-from typing import TYPE_CHECKING, Any, Protocol, final
+from typing import Any, Protocol, final
 
+from effactor.actors._actor import Actor
+from effactor.actors._ref import HowToStop
 from effactor_interpreters.runtime.actors.spawning import create, start_cell
 from effactor_interpreters.runtime.asking.reply_consumers import ask_stream, call_on_system_thread
 from effactor_interpreters.runtime.lifecycle.join import join, when_stopped
 from effactor_interpreters.runtime.lifecycle.start_and_stop import stop_cell
+from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.closed_mailbox import stopped_error
 from effactor_interpreters.runtime.state.replies import START_OF, Wait, outcome, reject, settle
-from effactor_interpreters.runtime.system.actor_system import system_of
-
-if TYPE_CHECKING:
-    from asyncio import Future
-    from collections.abc import AsyncIterator, Callable
-
-    from effactor.actors._actor import Actor
-    from effactor.actors._ref import HowToStop
-    from effactor_interpreters.runtime.state.cell import Cell
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
 
 
 class StreamedAnswer(Protocol):

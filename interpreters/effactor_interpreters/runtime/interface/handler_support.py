@@ -3,19 +3,15 @@
 At run time this module imports nothing of the runtime, so defining such a class does not load it.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Any, Protocol, TypeVar
+from collections.abc import Callable, Coroutine
+from typing import TYPE_CHECKING, Any, Protocol
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Coroutine
     from datetime import datetime
 
     from effactor.actors._actor import Actor
     from effactor.actors._ref import ActorRef
     from effactor_interpreters.runtime.actors.actor_cell import ActorCell
-
-Trail = TypeVar("Trail")
 
 
 class Outlet(Protocol):
@@ -42,7 +38,7 @@ class Outlet(Protocol):
         ...
 
 
-class MessageInHandler(Protocol[Trail]):
+class MessageInHandler[Trail](Protocol):
     """The metadata of the message that is being handled.
 
     Attributes:

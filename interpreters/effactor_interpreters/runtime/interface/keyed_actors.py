@@ -1,27 +1,20 @@
 """`KeyedActors`: a system that belongs to a library, with one actor for each type and key."""
 
-from __future__ import annotations
+from collections.abc import Callable, Mapping
+from contextvars import ContextVar
+from typing import Any, Final, cast, final
 
-from typing import TYPE_CHECKING, Any, Final, TypeVar, cast, final
-
+from effactor.actors._actor import Actor
+from effactor.actors._ref import ActorRef
+from effactor.actors._spawn_options import Props
+from effactor.actors._supervision import AfterIdle, SupervisorStrategy
 from effactor.actors._virtual import VirtualId
+from effactor_interpreters.fibers.context.propagation import Propagate
 from effactor_interpreters.runtime.actors.spawning import create
 from effactor_interpreters.runtime.actors.virtual_actors import Activation, activations_of
 from effactor_interpreters.runtime.interface.services import Services
+from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
-    from contextvars import ContextVar
-
-    from effactor.actors._actor import Actor
-    from effactor.actors._ref import ActorRef
-    from effactor.actors._spawn_options import Props
-    from effactor.actors._supervision import AfterIdle, SupervisorStrategy
-    from effactor_interpreters.fibers.context.propagation import Propagate
-    from effactor_interpreters.runtime.state.cell import Cell
-
-T = TypeVar("T")
 
 
 @final
@@ -78,7 +71,7 @@ class KeyedActors:
         kind = cast("type[Actor[Any]]", factory)
         return Activation(self._activations, VirtualId(*name), kind, props).running().ref
 
-    def start_plain(
+    def start_plain[T](
         self,
         name: tuple[str, str],
         factory: Callable[[], Actor[Any]],

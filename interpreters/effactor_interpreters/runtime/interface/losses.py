@@ -1,7 +1,5 @@
 """`Loss`: why code built on the runtime, such as agents, could not deliver a message."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 
 from effactor_interpreters.runtime.state import dead_letters

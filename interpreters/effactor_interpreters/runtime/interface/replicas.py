@@ -1,7 +1,5 @@
 """Lets a system in a test follow the rules of a replica on Postgres."""
 
-from __future__ import annotations
-
 from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
 from effactor_interpreters.runtime.topics.system_topics import topics_of
 

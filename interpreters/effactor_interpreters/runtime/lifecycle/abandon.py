@@ -1,17 +1,14 @@
 """End a system that cannot shut down: its event loop is closed or its simulation is over."""
 
-from __future__ import annotations
-
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from effactor_interpreters.runtime.state.replies import ProgramWait
+from effactor_interpreters.runtime.turns.turn import Driver
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
-
     from effactor_interpreters.runtime.state.system import System
-    from effactor_interpreters.runtime.turns.turn import Driver
 
 
 def abandon(

@@ -5,13 +5,12 @@ CancelledError looks the same from outside, so both get a grace period. After th
 closed where it waits, and cannot await again.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from effactor_interpreters.fibers.timer_labels import TimeoutLabel
 from effactor_interpreters.runtime.lifecycle.start_and_stop import close, mark_stopped
+from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.envelope import envelope_of
 from effactor_interpreters.runtime.state.replies import (
     ProgramWait,
@@ -19,10 +18,6 @@ from effactor_interpreters.runtime.state.replies import (
     handler_ended,
 )
 from effactor_interpreters.runtime.turns.turn import Driver
-
-if TYPE_CHECKING:
-    from effactor_interpreters.runtime.state.cell import Cell
-
 
 GRACE_PERIOD: Final = 10.0
 """How many seconds a cancelled handler may keep running before we close it."""

@@ -4,15 +4,9 @@ This is not a restart by a supervisor: there is no strategy, no hook of the old 
 the children are gone too.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from effactor_interpreters.runtime.lifecycle import start_and_stop
-
-if TYPE_CHECKING:
-    from effactor_interpreters.runtime.state.cell import Cell
-    from effactor_interpreters.runtime.turns.turn import Driver
+from effactor_interpreters.runtime.state.cell import Cell
+from effactor_interpreters.runtime.turns.turn import Driver
 
 
 def crash(cell: Cell) -> list[Driver]:

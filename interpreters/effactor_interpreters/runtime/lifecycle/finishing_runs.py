@@ -21,12 +21,11 @@ Rejected:
 * Interrupting waiting programs at once, which would cancel the whole line in front of a pool.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import math
 from collections import Counter
+from collections.abc import Container
 from contextvars import Context
 from typing import TYPE_CHECKING, Final, NamedTuple, final
 
@@ -37,6 +36,7 @@ from effactor.actors._errors import ActorStopped
 from effactor.programs._names import name_of
 from effactor.streams._sources import AwaitSource
 from effactor_interpreters.fibers.coordination import WaitInLine
+from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.fibers.fork_and_join import ForksEnding, ForkWait
 from effactor_interpreters.fibers.frames import branches_of
 from effactor_interpreters.fibers.parallel import EndlessWait
@@ -44,13 +44,9 @@ from effactor_interpreters.fibers.timeouts import Sleeping
 from effactor_interpreters.runtime.state.cell import is_busy
 from effactor_interpreters.runtime.state.parts import Part
 from effactor_interpreters.runtime.state.replies import END_OF, FiberWait, settle
-from effactor_interpreters.runtime.state.runs import ProgramRun
+from effactor_interpreters.runtime.state.runs import ProgramRun, Sender
 
 if TYPE_CHECKING:
-    from collections.abc import Container
-
-    from effactor_interpreters.fibers.fiber import Fiber
-    from effactor_interpreters.runtime.state.runs import Sender
     from effactor_interpreters.runtime.state.system import System
 
 # The seconds between two looks at the programs double from the first value to the second.

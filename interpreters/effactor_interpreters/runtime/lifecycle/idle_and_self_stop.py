@@ -1,22 +1,19 @@
 """Stop policies: an actor that stops by itself, after a message or after an idle time."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, ClassVar, Final, final
 
 from effactor._internal.arguments import to_seconds
 from effactor._internal.quoting import outlined, quoted
 from effactor.actors._supervision import AfterIdle, AfterMessage, StopMode
+from effactor_interpreters.fibers.timer_handle import TimerHandle
 from effactor_interpreters.runtime.lifecycle.start_and_stop import request_stop
-from effactor_interpreters.runtime.state.cell import is_busy
+from effactor_interpreters.runtime.state.cell import Cell, is_busy
 from effactor_interpreters.runtime.state.runs import acting_as
 from effactor_interpreters.runtime.state.system_messages import StopRequest
 from effactor_interpreters.runtime.turns.turn import STOPPED
 
 if TYPE_CHECKING:
-    from effactor_interpreters.fibers.timer_handle import TimerHandle
-    from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.configuration import StopRule
 
 _ROUNDING_ERROR: Final = 1e-9

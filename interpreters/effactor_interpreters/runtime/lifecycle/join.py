@@ -4,22 +4,16 @@ A joiner is a reply object in `extras.joiners`, which `start_and_stop.notify_of_
 join of two streams is in `effactor/streams/_join.py`.
 """
 
-from __future__ import annotations
+from collections.abc import Callable
+from typing import Any, Final
 
-from typing import TYPE_CHECKING, Any, Final
-
+from effactor.actors._errors import Deadlock
 from effactor_interpreters.fibers.diagnosis.endless_waits import EndlessWait, deadlock_of
+from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.replies import END_OF, Callback, Reply, new_reply, outcome
+from effactor_interpreters.runtime.state.runs import Sender
 from effactor_interpreters.runtime.turns.turn import STOPPED
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor.actors._errors import Deadlock
-    from effactor_interpreters.fibers.fiber import Fiber
-    from effactor_interpreters.runtime.state.runs import Sender
-
 
 _MIN_JOINERS_TO_PRUNE: Final = 8
 

@@ -6,21 +6,15 @@ few such rounds. A chain of actors that each wait for I/O before messaging the n
 round per actor.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from collections.abc import Callable
 
 from effactor_interpreters.runtime.lifecycle.join import when_stopped
 from effactor_interpreters.runtime.lifecycle.shutdown_gate import ShutdownGate
 from effactor_interpreters.runtime.state.cell import Cell, is_busy
 from effactor_interpreters.runtime.state.envelope import Question
 from effactor_interpreters.runtime.state.replies import Callback
+from effactor_interpreters.runtime.state.system import System
 from effactor_interpreters.runtime.state.system_messages import PROBE
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor_interpreters.runtime.state.system import System
 
 
 class QuiescenceCheck:

@@ -10,11 +10,9 @@ A persistent actor also needs a new instance after its state was deleted. That i
 has no error: only `on_stopped` and `on_started` run, and nothing reports a restart.
 """
 
-from __future__ import annotations
-
 from asyncio import CancelledError
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, cast, final, override
+from typing import Any, Final, cast, final, override
 
 from effactor._internal.exception_parts import own_copy
 from effactor._internal.quoting import quoted
@@ -36,6 +34,7 @@ from effactor_interpreters.runtime.lifecycle.start_and_stop import (
     stop_children,
 )
 from effactor_interpreters.runtime.state import replies
+from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.cell_extras import instance_of
 from effactor_interpreters.runtime.state.dead_letters import UNSTARTED
 from effactor_interpreters.runtime.state.envelope import (
@@ -45,10 +44,7 @@ from effactor_interpreters.runtime.state.envelope import (
 )
 from effactor_interpreters.runtime.state.handler_outcomes import error_for_sender, is_fatal
 from effactor_interpreters.runtime.state.system_messages import Restart
-
-if TYPE_CHECKING:
-    from effactor_interpreters.runtime.state.cell import Cell
-    from effactor_interpreters.runtime.turns.current_task import Steps
+from effactor_interpreters.runtime.turns.current_task import Steps
 
 _FIRST_RETRY_DELAY: Final = 0.1
 _MAX_RETRY_DELAY: Final = 10.0

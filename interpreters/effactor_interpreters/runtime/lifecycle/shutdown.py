@@ -38,10 +38,9 @@ Rejected:
   it, also while there is no shutdown.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
+from collections.abc import Awaitable, Callable, Generator, Iterator
 from contextlib import suppress
 from contextvars import Context
 from enum import Enum
@@ -49,13 +48,15 @@ from functools import partial
 from inspect import isawaitable
 from itertools import islice
 from sys import maxsize
-from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias, cast
+from typing import TYPE_CHECKING, Final, NamedTuple, cast
 
 from effactor._internal.arguments import to_seconds
 from effactor._internal.context_managers import contextmanager
-from effactor.actors._supervision import When, check_shutdown_mode
+from effactor.actors._ref import HowToStop
+from effactor.actors._supervision import ShutdownMode, When, check_shutdown_mode
 from effactor.topics._consumer_group import backlog_fits
 from effactor_interpreters.fibers.frames import innermost_waits
+from effactor_interpreters.fibers.timer_handle import TimerHandle
 from effactor_interpreters.runtime.backlog.stash import take_stashed
 from effactor_interpreters.runtime.backlog.timer_pause import TimerPause
 from effactor_interpreters.runtime.lifecycle.cancelled_handlers import force_stop
@@ -72,17 +73,12 @@ from effactor_interpreters.runtime.lifecycle.start_and_stop import (
 from effactor_interpreters.runtime.state.cell import Cell, is_busy
 from effactor_interpreters.runtime.state.parts import Part
 from effactor_interpreters.runtime.state.replies import Callback, ProgramWait
+from effactor_interpreters.runtime.state.system import System
 from effactor_interpreters.runtime.state.system_messages import EndWork, StopRequest
 from effactor_interpreters.runtime.turns.current_task import current_tasks
 from effactor_interpreters.runtime.turns.turn import STOPPED, Driver
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Generator, Iterator
-
-    from effactor.actors._ref import HowToStop
-    from effactor.actors._supervision import ShutdownMode
-    from effactor_interpreters.fibers.timer_handle import TimerHandle
-    from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.runtime.state.world import World
 
 DEFAULT_TIMEOUT: Final = 10.0
@@ -154,7 +150,7 @@ class _StopGroup(NamedTuple):
     request: StopRequest
 
 
-_StopPlan: TypeAlias = "Iterator[_StopGroup | None]"
+type _StopPlan = Iterator[_StopGroup | None]
 """The groups of actors to stop, in order. None means a wait until the actors are idle."""
 
 

@@ -4,16 +4,16 @@ The gate replaces the system's world when the shutdown begins, and checks each s
 that is not shutting down pays nothing for this.
 """
 
-from __future__ import annotations
-
 from collections import deque
+from collections.abc import Iterable
 from contextlib import suppress
 from contextvars import Context, ContextVar
-from typing import TYPE_CHECKING, Any, Final, override
+from typing import Any, Final, override
 
 from effactor._steps.running_calls import IN_HANDLER, current_call
 from effactor.actors._errors import ActorStopped
 from effactor_interpreters.runtime.lifecycle.start_and_stop import activation_of
+from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.dead_letters import CLOSED
 from effactor_interpreters.runtime.state.envelope import (
     unpack_item,
@@ -21,15 +21,9 @@ from effactor_interpreters.runtime.state.envelope import (
 )
 from effactor_interpreters.runtime.state.owning_systems import OWNING_SYSTEMS
 from effactor_interpreters.runtime.state.runs import ProgramRun
+from effactor_interpreters.runtime.state.system import System
 from effactor_interpreters.runtime.state.system_messages import SystemMessage
 from effactor_interpreters.runtime.turns.turn import IDLE, STOPPED
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-
-    from effactor_interpreters.runtime.state.cell import Cell
-    from effactor_interpreters.runtime.state.system import System
-
 
 CLOSED_TO_ALL: Final = "accepts no more messages from outside, because the system is shutting down"
 

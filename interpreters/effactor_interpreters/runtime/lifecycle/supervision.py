@@ -9,12 +9,10 @@ consumer permanently, `ActorSystem.serve` ends. That includes a restart of the c
 supervisor, unless the new instance spawns the consumer again by the end of `on_started`.
 """
 
-from __future__ import annotations
-
 from asyncio import CancelledError
-from collections.abc import Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol, cast
+from typing import Any, Final, NamedTuple, Protocol, cast
 
 from effactor._internal.quoting import quoted
 from effactor.actors._errors import ActorStopped, HandlerFailed
@@ -23,6 +21,7 @@ from effactor.actors._pool import PoolFront
 from effactor.actors._supervision import (
     Directive,
     OneForOneStrategy,
+    SupervisorStrategy,
     require_strategy,
     restart_or_escalate,
 )
@@ -31,25 +30,20 @@ from effactor_interpreters.fibers.diagnosis.exception_notes import is_reported, 
 from effactor_interpreters.fibers.outcomes import FATAL
 from effactor_interpreters.runtime.lifecycle import restart, start_and_stop
 from effactor_interpreters.runtime.lifecycle.shutdown import shutdown_of
+from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.cell_extras import instance_of
 from effactor_interpreters.runtime.state.restart_limit import Restarts
 from effactor_interpreters.runtime.state.system import DEFAULT_STRATEGY
 from effactor_interpreters.runtime.state.system_messages import (
     FailureNotice,
+    IfRestartFails,
     Restart,
     StateDeleted,
     StopRequest,
     SystemMessage,
 )
+from effactor_interpreters.runtime.turns.current_task import Steps
 from effactor_interpreters.storage.errors import StoreFailed
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator
-
-    from effactor.actors._supervision import SupervisorStrategy
-    from effactor_interpreters.runtime.state.cell import Cell
-    from effactor_interpreters.runtime.state.system_messages import IfRestartFails
-    from effactor_interpreters.runtime.turns.current_task import Steps
 
 
 def _always_stop(_error: BaseException) -> Directive:

@@ -32,19 +32,16 @@ Rejected: letting a failed track keep its place during its pause. That bounds th
 hundred messages that always fail then shut out all other senders.
 """
 
-from __future__ import annotations
-
+from collections.abc import Callable
 from itertools import takewhile
 from typing import TYPE_CHECKING, Final, NamedTuple, final
 
 from effactor.topics._broker import BrokerBackend
+from effactor_interpreters.storage.outbox.needs import Need
 from effactor_interpreters.storage.outbox.track_keys import backlog_name
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
     from effactor_interpreters.storage.outbox.entries import HeldTrack
-    from effactor_interpreters.storage.outbox.needs import Need
 
 CLAIMED_AT_ONCE: Final = 100
 MAX_TRACKS_OF_RECEIVER: Final = 100

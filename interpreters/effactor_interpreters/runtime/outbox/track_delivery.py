@@ -17,8 +17,7 @@ Invariants:
 of failed attempts: it must outlast an outage of whatever its handler calls.
 """
 
-from __future__ import annotations
-
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Final, Protocol, final, override
@@ -27,26 +26,25 @@ from effactor._internal.quoting import JOINERS, error_text
 from effactor.actors._errors import ActorStopped, MailboxFull
 from effactor.programs._errors import RunSuspended
 from effactor.topics._errors import Undecodable, Unencodable
-from effactor_interpreters.runtime.outbox.limits import is_failing
-from effactor_interpreters.runtime.outbox.receivers import DamagedEntry, RefusedEntry
+from effactor_interpreters.runtime.outbox.limits import DeliveryLimits, is_failing
+from effactor_interpreters.runtime.outbox.receivers import DamagedEntry, Receivers, RefusedEntry
 from effactor_interpreters.runtime.state.chosen_ids import is_used_id_error
+from effactor_interpreters.runtime.state.system import System
 from effactor_interpreters.storage.errors import StoreFailed
 from effactor_interpreters.storage.outbox import entries as outbox
 from effactor_interpreters.storage.outbox import timers
-from effactor_interpreters.storage.outbox.entries import FailedAttempt, TrackProgress
+from effactor_interpreters.storage.outbox.entries import (
+    FailedAttempt,
+    HeldTrack,
+    OutboxEntry,
+    TrackProgress,
+)
 from effactor_interpreters.storage.outbox.needs import Need
 from effactor_interpreters.storage.shareable import Kind, Shareable
+from effactor_interpreters.storage.transactions import Transaction
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-
-    from effactor._internal.typevars import A
-    from effactor_interpreters.runtime.outbox.limits import DeliveryLimits
-    from effactor_interpreters.runtime.outbox.receivers import Receivers
-    from effactor_interpreters.runtime.state.system import System
-    from effactor_interpreters.storage.outbox.entries import HeldTrack, OutboxEntry
     from effactor_interpreters.storage.store import Store
-    from effactor_interpreters.storage.transactions import Transaction
 
 MAX_ATTEMPTS: Final = 10
 MAX_CRASHES: Final = 20
@@ -97,7 +95,7 @@ class RelayForDelivery(Protocol):
     def look_for_tracks(self) -> None:
         """Poll for tracks, such as timers, that are due or will be soon."""
 
-    async def write(self, make: Callable[[], Transaction[A]]) -> A | None:
+    async def write[A](self, make: Callable[[], Transaction[A]]) -> A | None:
         """Run a transaction. Retry while the store is unavailable, but only until the shutdown."""
         ...
 
@@ -311,7 +309,7 @@ class TrackDelivery:
             self.track = self.track._replace(crashes=0, entries=())
         return await self._write(advance) or []
 
-    async def _write(self, make: Callable[[], Transaction[A]]) -> A | None:
+    async def _write[A](self, make: Callable[[], Transaction[A]]) -> A | None:
         """Run a transaction that touches only the rows of this track."""
         key = (self.track.sender, self.track.receiver)
         return await self._relay.write(Shareable(self._kind_of_writes, key, make))

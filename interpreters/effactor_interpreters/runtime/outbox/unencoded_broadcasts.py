@@ -7,20 +7,15 @@ Rejected: deriving a codec from the message's type. If the topic has its own cod
 could not decode the message.
 """
 
-from __future__ import annotations
-
 import sys
-from typing import TYPE_CHECKING, Any, NamedTuple, final
+from typing import Any, NamedTuple, final
 
 from effactor._internal.lazy_imports import resolving
 from effactor._internal.quoting import class_of
 from effactor.topics._codecs import Codec
-from effactor.topics._topic import Topic
+from effactor.topics._topic import Key, Topic
+from effactor_interpreters.runtime.state.system import System
 from effactor_interpreters.runtime.topics.system_topics import Topics, topics_of
-
-if TYPE_CHECKING:
-    from effactor.topics._topic import Key
-    from effactor_interpreters.runtime.state.system import System
 
 
 class UnencodedPublish(NamedTuple):

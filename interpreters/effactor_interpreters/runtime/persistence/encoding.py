@@ -1,7 +1,6 @@
 """`Encoding`: how a system encodes the values that it stores or sends to other processes."""
 
-from __future__ import annotations
-
+from collections.abc import Mapping
 from functools import cached_property
 from typing import TYPE_CHECKING
 
@@ -11,8 +10,6 @@ from effactor.topics._renames import NO_RENAMES, Renames
 from effactor_interpreters.runtime.state.parts import Part
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
-
     from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.storage.values import Values
 

@@ -14,20 +14,15 @@ Invariant: an ask counts as waiting also while it is queued behind the message t
 lease.
 """
 
-from __future__ import annotations
-
 import math
-from typing import TYPE_CHECKING, NamedTuple, cast, final
+from collections.abc import Iterator
+from typing import NamedTuple, cast, final
 
 from effactor.actors._errors import AskTimeout
 from effactor_interpreters.runtime.state.cell import Cell
+from effactor_interpreters.runtime.state.envelope import MessageEnvelope
 from effactor_interpreters.runtime.state.held_sends import held_sends
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from effactor_interpreters.runtime.state.envelope import MessageEnvelope
-    from effactor_interpreters.runtime.state.replies import Reply
+from effactor_interpreters.runtime.state.replies import Reply
 
 
 def holder_behind(envelope: MessageEnvelope) -> Cell | None:

@@ -14,16 +14,13 @@ Invariants:
   messages that the handler exchanges with other actors, so after those we always reload.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final, final
 
 from effactor.actors._actor import Actor
-from effactor_interpreters.storage.values import shares_mutable_part
+from effactor_interpreters.storage.values import Snapshot, Values, shares_mutable_part
 
 if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.cell import Cell
-    from effactor_interpreters.storage.values import Snapshot, Values
 
 _LOAD_STATE_ERROR_MARK: Final = "__effactor_of_load_state__"
 """The name of an attribute that marks an exception as raised while loading an actor's state.

@@ -16,18 +16,16 @@ Rejected: letting the message wait until the outbox has delivered the timers. Th
 held by a dead process, or by another replica whose copy of the actor waits for our lease.
 """
 
-from __future__ import annotations
-
 from functools import partial
 from typing import TYPE_CHECKING, Final, final
 
 from effactor_interpreters.storage.outbox import timers
+from effactor_interpreters.storage.outbox.entries import OutboxEntry
 
 if TYPE_CHECKING:
     from effactor_interpreters.runtime.persistence.actor_record import Deliverer
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.envelope import MessageEnvelope
-    from effactor_interpreters.storage.outbox.entries import OutboxEntry
     from effactor_interpreters.storage.store import LeasedActor, Store
 
 # A timer and a message within this many seconds have no order. We compare the times of two clocks.

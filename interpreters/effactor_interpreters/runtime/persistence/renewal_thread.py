@@ -16,31 +16,25 @@ Rejected: storing a longer lease. On a file or behind a pooler, a waiter cannot 
 holder from a dead one, and would wait for minutes.
 """
 
-from __future__ import annotations
-
 import asyncio
 import threading
 import time
+from collections.abc import Awaitable, Callable
 from contextlib import AsyncExitStack, suppress
 from functools import partial
-from typing import TYPE_CHECKING, Final, TypeAlias, cast, final
+from typing import Final, cast, final
 
 from effactor_interpreters.storage import actor_leases
+from effactor_interpreters.storage.actor_leases import LeaseTerms
+from effactor_interpreters.storage.database import Database
 from effactor_interpreters.storage.errors import StoreFailed
 from effactor_interpreters.storage.loop_time import LoopTimeout
-from effactor_interpreters.storage.postgres.database import ServerIsFull
+from effactor_interpreters.storage.postgres.database import PostgresDatabase, ServerIsFull
 from effactor_interpreters.storage.sqlite.database import SqliteDatabase
+from effactor_interpreters.storage.transactions import Transaction
 from effactor_interpreters.thread_basics import start_thread_with_loop
 
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
-
-    from effactor_interpreters.storage.actor_leases import LeaseTerms
-    from effactor_interpreters.storage.database import Database
-    from effactor_interpreters.storage.postgres.database import PostgresDatabase
-    from effactor_interpreters.storage.transactions import Transaction
-
-_Write: TypeAlias = "Callable[[Callable[[], Transaction[None]]], Awaitable[None]]"
+type _Write = Callable[[Callable[[], Transaction[None]]], Awaitable[None]]
 
 THREAD_NAME: Final = "effactor-actor-leases"
 

@@ -5,20 +5,17 @@ Workers of format 6 compare it as plain text, so it has more only for the rare m
 would confuse with another: one that holds an `@actormethod`, or is the method of another actor.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from effactor._internal.fields import fields
 from effactor._internal.quoting import class_of, quoted
 from effactor.actors._methods import is_method_message, message_classes, name_of_message
 from effactor_interpreters.runtime.state.chosen_ids import used_id_error
-from effactor_interpreters.storage.values import is_same_digest
+from effactor_interpreters.storage.values import Values, is_same_digest
 from effactor_interpreters.storage.values.values import undecodable
 
 if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.envelope import MessageEnvelope
-    from effactor_interpreters.storage.values import Values
 
 
 def fingerprint_of(envelope: MessageEnvelope, values: Values) -> str:

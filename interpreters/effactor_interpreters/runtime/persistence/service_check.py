@@ -1,8 +1,7 @@
 """`ServiceCheck`: keeps a system out of the stores of other services. See storage/services.py."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Callable, Iterable
 from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple, final, override
 
@@ -16,9 +15,6 @@ from effactor_interpreters.runtime.state.parts import Part
 from effactor_interpreters.storage.lazy_user_imports import load_lazy_imports
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
-
-    from effactor._internal.typevars import A
     from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.storage.services import Claim
     from effactor_interpreters.storage.store import Store
@@ -111,7 +107,7 @@ class ServiceCheck(Part):
             await self._run(store, enter, writes=True)
             self._named.add(store)
 
-    async def _run(self, store: Store, make: Callable[[], Transaction[A]], *, writes: bool) -> A:
+    async def _run[A](self, store: Store, make: Callable[[], Transaction[A]], *, writes: bool) -> A:
         from effactor_interpreters.storage.sqlite.database import SqliteDatabase, run_transaction
 
         database = store.database

@@ -1,15 +1,12 @@
 """`Stores`: the files and databases that a system has open."""
 
-from __future__ import annotations
-
+import os
 from typing import TYPE_CHECKING, NamedTuple, final, override
 
 from effactor_interpreters.runtime.state.parts import Part
 from effactor_interpreters.storage.urls import file_name_of, is_url, plain_address
 
 if TYPE_CHECKING:
-    import os
-
     from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.runtime.state.world import World
     from effactor_interpreters.storage.database import Database

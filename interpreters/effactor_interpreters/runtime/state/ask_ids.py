@@ -14,22 +14,18 @@ Invariants:
 Rejected: the content of the ask as a part of its id. It may hold the time of day.
 """
 
-from __future__ import annotations
-
 from collections import Counter
+from collections.abc import Generator
 from hashlib import blake2b
 from typing import TYPE_CHECKING, Final, final
 
 from effactor._internal.context_managers import contextmanager
+from effactor._steps.keys import StepKey
 from effactor._steps.scopes import current_scope
-from effactor_interpreters.runtime.state.envelope import envelope_of
+from effactor_interpreters.runtime.state.envelope import MessageEnvelope, envelope_of
 from effactor_interpreters.runtime.state.held_sends import held_sends
 
 if TYPE_CHECKING:
-    from collections.abc import Generator
-
-    from effactor._steps.keys import StepKey
-    from effactor_interpreters.runtime.state.envelope import MessageEnvelope
     from effactor_interpreters.runtime.state.system import System
 
 _PREFIX: Final = "effactor-ask-"

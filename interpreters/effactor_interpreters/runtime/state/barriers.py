@@ -1,7 +1,5 @@
 """`Barriers`: system messages that wait until the messages before them have left the inbox."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import final
 

@@ -1,7 +1,5 @@
 """`BlockedSenders`: the senders that wait for room in a full mailbox."""
 
-from __future__ import annotations
-
 from collections import deque
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final, final

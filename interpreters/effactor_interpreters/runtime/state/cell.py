@@ -13,13 +13,20 @@ Most actors have no children, watchers or settings. So those fields are in `Cell
 allocated on first use.
 """
 
-from __future__ import annotations
-
 from collections import deque
+from collections.abc import Callable, Iterator
+from contextvars import Context
 from typing import TYPE_CHECKING, Any, ClassVar, Final, override
 
+from effactor.actors._actor import Actor, ActorContext
+from effactor.actors._behavior import Behavior
+from effactor.actors._envelope import SendOptions
 from effactor.actors._errors import unhandled_by
+from effactor.actors._ref import ActorRef
 from effactor.events import Started
+from effactor.programs._program import Program
+from effactor_interpreters.fibers.fiber import Fiber
+from effactor_interpreters.fibers.timer_handle import TimerHandle
 from effactor_interpreters.runtime.state.cell_extras import CellExtras
 from effactor_interpreters.runtime.state.closed_mailbox import (
     ClosedMailbox,
@@ -36,10 +43,12 @@ from effactor_interpreters.runtime.state.envelope import MessageEnvelope, unpack
 from effactor_interpreters.runtime.state.handler_outcomes import NO_MESSAGE
 from effactor_interpreters.runtime.state.mailbox import MessageQueue
 from effactor_interpreters.runtime.state.replies import (
+    Reply,
     Wait,
+    WaitEdge,
     reject,
 )
-from effactor_interpreters.runtime.state.runs import OwnerInSystem
+from effactor_interpreters.runtime.state.runs import OwnerInSystem, Sender
 from effactor_interpreters.runtime.state.system_messages import (
     FailureNotice,
     StateDeleted,
@@ -55,23 +64,11 @@ from effactor_interpreters.runtime.turns.turn import (
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-    from contextvars import Context
-
-    from effactor.actors._actor import Actor, ActorContext
-    from effactor.actors._behavior import Behavior
-    from effactor.actors._envelope import SendOptions
-    from effactor.actors._ref import ActorRef
-    from effactor.programs._program import Program
-    from effactor_interpreters.fibers.fiber import Fiber
-    from effactor_interpreters.fibers.timer_handle import TimerHandle
     from effactor_interpreters.runtime.state.configuration import (
         Configuration,
         Routing,
         ThreadRunner,
     )
-    from effactor_interpreters.runtime.state.replies import Reply, WaitEdge
-    from effactor_interpreters.runtime.state.runs import Sender
     from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.runtime.turns.current_task import (
         GeneratorCoroutine,

@@ -4,18 +4,15 @@ Most actors have no children, watchers or settings, and never fail. So these fie
 on first use, which keeps their cells small.
 """
 
-from __future__ import annotations
-
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 from weakref import ReferenceType, ref
 
+from effactor.actors._ref import ActorRef
 from effactor_interpreters.runtime.state.children import ChildrenSnapshot
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor.actors._ref import ActorRef
     from effactor_interpreters.fibers.context.variables import ThreadVariables
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.configuration import ActorThread, Configuration

@@ -1,7 +1,5 @@
 """`ChildrenSnapshot`: what `context.children` returns."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import Any, Protocol, final, override
 

@@ -5,8 +5,6 @@ of effactor's own comes again only if effactor repeats a step, a handler or a de
 may then hold another time of day, and still gets the first reply.
 """
 
-from __future__ import annotations
-
 from typing import Final, final
 
 from effactor._steps.keys import IdWithSecret

@@ -1,7 +1,5 @@
 """`ClosedMailbox`: the mailbox of an actor that stops, and what its senders are told."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, final
 

@@ -4,21 +4,18 @@ Higher layers of the runtime create the objects in a configuration. The protocol
 methods that lower layers may call on those objects.
 """
 
-from __future__ import annotations
-
+from collections.abc import Callable, Collection, Sequence
+from contextvars import Context
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Protocol, final
 
 from effactor._internal.arguments import seconds
+from effactor.actors._behavior import Behavior
+from effactor.actors._envelope import Middleware, Next
+from effactor.actors._mailbox_order_and_overflow import Inbox
+from effactor.actors._spawn_options import Props
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Collection, Sequence
-    from contextvars import Context
-
-    from effactor.actors._behavior import Behavior
-    from effactor.actors._envelope import Middleware, Next
-    from effactor.actors._mailbox_order_and_overflow import Inbox
-    from effactor.actors._spawn_options import Props
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.envelope import MessageEnvelope
     from effactor_interpreters.runtime.state.replies import WaitEdge

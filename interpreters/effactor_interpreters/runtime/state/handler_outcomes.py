@@ -3,8 +3,6 @@
 An exception means different things to the sender, to an asking program and to supervision.
 """
 
-from __future__ import annotations
-
 import types
 from asyncio import CancelledError
 from collections.abc import Awaitable

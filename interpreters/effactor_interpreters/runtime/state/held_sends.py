@@ -4,19 +4,16 @@ Every function that tells, publishes or starts a run reads this context variable
 handler's tasks and threads are held too, while the handler runs. See runtime/outbox for delivery.
 """
 
-from __future__ import annotations
-
+from collections.abc import Generator
 from contextvars import ContextVar
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
 
 from effactor._internal.context_managers import contextmanager
 from effactor._steps.scopes import current_scope
+from effactor.actors._envelope import SendOptions
+from effactor.programs._program import Program
 
 if TYPE_CHECKING:
-    from collections.abc import Generator
-
-    from effactor.actors._envelope import SendOptions
-    from effactor.programs._program import Program
     from effactor.topics._topic import Key, Topic
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.system import System

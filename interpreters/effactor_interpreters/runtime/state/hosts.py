@@ -1,21 +1,18 @@
 """The interfaces for running actors in other processes (hosts): `Hosts`, `RunningHost`, `Pipe`."""
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
-from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, TypeAlias, cast
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, cast
 
 from effactor._internal.arguments import Duration, count, in_seconds
+from effactor.actors._ref import HowToStop
 from effactor_interpreters.runtime.state.system import System
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
     from pickle import PickleBuffer
 
-    from effactor.actors._ref import HowToStop
 
-
-Buffer: TypeAlias = "bytes | bytearray | PickleBuffer"
+type Buffer = bytes | bytearray | PickleBuffer
 """A large block of data sent alongside a pickle. It arrives as `bytes` if it is read-only,
 otherwise as a `bytearray`.
 """

@@ -1,7 +1,5 @@
 """Errors for code that uses a system outside of its event loop."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:

@@ -31,22 +31,27 @@ Rejected: one class of mailbox for all actors. Drivers use the methods of a dequ
 has a real deque, whose methods are written in C, and pays nothing for any of this.
 """
 
-from __future__ import annotations
-
-from asyncio import isfuture
+from asyncio import Future, isfuture
 from collections import deque
-from contextlib import suppress
+from collections.abc import Callable
+from contextlib import AbstractContextManager, suppress
 from functools import partial
 from itertools import islice
 from threading import Lock, RLock, get_ident
-from typing import TYPE_CHECKING, Any, Final, TypeAlias, TypeVar, cast, final
+from typing import TYPE_CHECKING, Any, Final, cast, final
 
 from effactor._internal.quoting import quoted
 from effactor.actors._errors import MailboxFull, MessageDropped
-from effactor.actors._mailbox_order_and_overflow import FifoInbox, Full, Inbox
+from effactor.actors._mailbox_order_and_overflow import (
+    FifoInbox,
+    Full,
+    Inbox,
+    PriorityInbox,
+    Queued,
+)
 from effactor_interpreters.runtime.state.barriers import Barriers
 from effactor_interpreters.runtime.state.blocked_senders import BlockedSender, BlockedSenders
-from effactor_interpreters.runtime.state.closed_mailbox import stopped_error
+from effactor_interpreters.runtime.state.closed_mailbox import ClosedMailbox, stopped_error
 from effactor_interpreters.runtime.state.dead_letters import (
     UNDELIVERED,
     Refusal,
@@ -63,7 +68,13 @@ from effactor_interpreters.runtime.state.envelope import (
     item_of,
     unpack_item,
 )
-from effactor_interpreters.runtime.state.replies import Callback, settle, when_settled
+from effactor_interpreters.runtime.state.replies import (
+    Callback,
+    Reply,
+    Waiting,
+    settle,
+    when_settled,
+)
 from effactor_interpreters.runtime.state.system_messages import (
     PROBE,
     BetweenMessages,
@@ -73,23 +84,15 @@ from effactor_interpreters.runtime.state.system_messages import (
 from effactor_interpreters.runtime.turns.turn import IDLE
 
 if TYPE_CHECKING:
-    from asyncio import Future
-    from collections.abc import Callable
-    from contextlib import AbstractContextManager
-
-    from effactor.actors._mailbox_order_and_overflow import PriorityInbox, Queued
     from effactor_interpreters.runtime.state.cell import Cell
-    from effactor_interpreters.runtime.state.closed_mailbox import ClosedMailbox
     from effactor_interpreters.runtime.state.configuration import Configuration
-    from effactor_interpreters.runtime.state.replies import Reply, Waiting
     from effactor_interpreters.runtime.state.thread_run import ThreadRun
 
-Q = TypeVar("Q", bound="Queued")
 
-CellMailbox: TypeAlias = "deque[object] | MessageQueue | ClosedMailbox"
+type CellMailbox = deque[object] | MessageQueue | ClosedMailbox
 """The mailbox of a plain actor, an actor with settings, or a stopping actor, respectively."""
 
-_PutResult: TypeAlias = "Queued | Full | Future[None] | None"
+type _PutResult = Queued | Full | Future[None] | None
 """The result of `Inbox.put`: a message that it dropped, `Full`, a future for the delivery to a
 server, or None if it simply stored the message.
 """
@@ -638,7 +641,7 @@ class MessageQueue:
         with suppress(RuntimeError):  # the loop is closed, and the actor has stopped with it
             self.cell.system.loop.call_soon_threadsafe(function)
 
-    def _report_on_loop(self, report: Callable[[Q], object], lost: Q) -> None:
+    def _report_on_loop[Q: Queued](self, report: Callable[[Q], object], lost: Q) -> None:
         """Let the event loop report a lost message. If the loop is closed, do it on this thread."""
         system = self.cell.system
         try:

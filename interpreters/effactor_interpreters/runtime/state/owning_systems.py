@@ -1,17 +1,12 @@
 """Context variables that record which actor systems the running code belongs to."""
 
-from __future__ import annotations
-
+from collections.abc import Callable
 from contextvars import ContextVar
-from typing import TYPE_CHECKING, Final, TypeVar, TypeVarTuple
+from typing import TYPE_CHECKING, Final
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
     from effactor_interpreters.runtime.state.system import System
 
-T = TypeVar("T")
-Arguments = TypeVarTuple("Arguments")
 
 OWNING_SYSTEMS: Final[ContextVar[tuple[System, ...]]] = ContextVar("effactor_owners", default=())
 """The systems that the running code belongs to.
@@ -32,7 +27,9 @@ running a step does not change it.
 """
 
 
-def call_within(system: System, function: Callable[[*Arguments], T], *arguments: *Arguments) -> T:
+def call_within[*Arguments, T](
+    system: System, function: Callable[[*Arguments], T], *arguments: *Arguments
+) -> T:
     """Call *function* so that it, and any tasks that it creates, belong only to *system*."""
     if OWNING_SYSTEMS.get() == (system,):
         return function(*arguments)

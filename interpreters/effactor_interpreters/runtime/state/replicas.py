@@ -1,10 +1,8 @@
 """The interfaces through which the simulator kills or pauses the process of a replica."""
 
-from __future__ import annotations
+from typing import Literal, Protocol
 
-from typing import Literal, Protocol, TypeAlias
-
-ReplicaState: TypeAlias = Literal["entering", "serving", "leaving", "left"]
+type ReplicaState = Literal["entering", "serving", "leaving", "left"]
 
 
 class ExpiringLease(Protocol):

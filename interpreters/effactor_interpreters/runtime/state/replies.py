@@ -5,28 +5,24 @@ object too, and tasks outside of actors wait on a future. A handler instead yiel
 own cell, which saves an iteration of the event loop. A program waits with a `FiberWait`.
 """
 
-from __future__ import annotations
-
 from asyncio import CancelledError, Future
+from collections.abc import Callable, Generator
+from contextvars import Context
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Final, Protocol, TypeAlias, cast, final, override
+from typing import TYPE_CHECKING, Any, Final, Protocol, cast, final, override
 
 from effactor.actors._errors import ActorStopped
 from effactor.programs._names import brief_outline
 from effactor_interpreters.runtime.state.handler_outcomes import as_failure
 from effactor_interpreters.runtime.turns.current_task import coroutine
-from effactor_interpreters.runtime.turns.turn import Pause
+from effactor_interpreters.runtime.turns.turn import Pause, Waiter
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Generator
-    from contextvars import Context
-
     from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.fibers.timer_handle import TimerHandle
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.runs import Sender
     from effactor_interpreters.runtime.state.thread_turn import ThreadTurn
-    from effactor_interpreters.runtime.turns.turn import Waiter
 
 
 class WaitReason(str):
@@ -298,7 +294,7 @@ class LifecycleWait(FiberWait):
             fiber.resume_died(error)
 
 
-Waiting: TypeAlias = "Wait | FiberWait | Future[Any]"
+type Waiting = Wait | FiberWait | Future[Any]
 """The reply object of a handler, of a program, or of a task outside of actors."""
 
 

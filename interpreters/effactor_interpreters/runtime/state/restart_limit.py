@@ -1,15 +1,13 @@
 """`Restarts`: enforces a supervisor strategy's restart limit, and computes the backoff delay."""
 
-from __future__ import annotations
-
 from collections import deque
 from typing import TYPE_CHECKING, Any
 
 from effactor._internal.arguments import to_seconds
+from effactor.actors._supervision import SupervisorStrategy
+from effactor.schedules._schedule import Schedule
 
 if TYPE_CHECKING:
-    from effactor.actors._supervision import SupervisorStrategy
-    from effactor.schedules._schedule import Schedule
     from effactor_interpreters.runtime.state.world import World
 
 

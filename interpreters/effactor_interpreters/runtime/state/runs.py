@@ -1,33 +1,29 @@
 """The owners of running programs (fibers): an actor, or a `ProgramRun` outside of any actor."""
 
-from __future__ import annotations
-
 import asyncio
 from asyncio import CancelledError
+from collections.abc import Callable, Generator
 from contextlib import suppress
 from contextvars import Context, copy_context
 from typing import TYPE_CHECKING, Any, Final, TypeAlias, override
 
 from effactor._internal.context_managers import contextmanager
 from effactor.actors._ref import ActorRef, Unbound
-from effactor.programs._exits import Interrupted, Succeeded
+from effactor.programs._errors import CleanupFailed
+from effactor.programs._exits import Exit, Interrupted, Succeeded
 from effactor.programs._names import name_of
+from effactor.programs._program import Program
+from effactor_interpreters.fibers.coordination import Contents
 from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.fibers.synchronous import VirtualOwner, answer_of, error_of
+from effactor_interpreters.fibers.timeouts import TimeoutWait
+from effactor_interpreters.fibers.timer_handle import TimerHandle
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Generator
-
-    from effactor.programs._errors import CleanupFailed
-    from effactor.programs._exits import Exit
-    from effactor.programs._program import Program
-    from effactor_interpreters.fibers.coordination import Contents
-    from effactor_interpreters.fibers.timeouts import TimeoutWait
-    from effactor_interpreters.fibers.timer_handle import TimerHandle
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.system import System
 
-Sender: TypeAlias = "Cell | ProgramRun"
+Sender: TypeAlias = "Cell | ProgramRun"  # noqa: UP040
 """The sender of a message: an actor or a running program. Plain asyncio tasks are not included."""
 
 _RELEASED: Final[Fiber[Any]] = Fiber({}, VirtualOwner(), Interrupted())

@@ -5,8 +5,6 @@ runs outside of any request, so the framework needs another moment for that. The
 framework: it gets the hooks from `World.step_hooks`.
 """
 
-from __future__ import annotations
-
 from contextlib import AbstractContextManager, nullcontext
 
 

@@ -1,7 +1,5 @@
 """`StreamObserver`: what stream agents tell the simulator, and what they ask it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Protocol
 

@@ -4,19 +4,16 @@ They travel like users' messages. So the mailbox decides the order of both, and 
 explores it. `Wiring.reactions` maps each of them to the function that handles it.
 """
 
-from __future__ import annotations
-
+from collections.abc import Callable
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, Literal, TypeAlias, final, override
+from typing import TYPE_CHECKING, Any, Literal, final, override
 
 from effactor._internal.quoting import quoted
 from effactor.actors._message import Terminated
+from effactor.actors._ref import ActorRef, HowToStop
 from effactor_interpreters.runtime.state.cell_extras import instance_of
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor.actors._ref import ActorRef, HowToStop
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.turns.current_task import Steps
 
@@ -127,7 +124,7 @@ class FailureNotice(SystemMessage):
         return f"failure {quoted(self.error)}"
 
 
-IfRestartFails: TypeAlias = Literal["supervise", "wait", "stop"]
+type IfRestartFails = Literal["supervise", "wait", "stop"]
 """What to do if a restart fails: apply supervision again ("supervise"), retry when the next message
 arrives ("wait"), or stop the actor ("stop").
 """

@@ -1,7 +1,5 @@
 """`SystemNames`: generates names for unnamed actor systems."""
 
-from __future__ import annotations
-
 import threading
 from itertools import count
 from typing import TYPE_CHECKING, Final

@@ -40,9 +40,8 @@ Rejected:
   second detection of deadlocks, and a stop could not end it at once.
 """
 
-from __future__ import annotations
-
 from collections import deque
+from collections.abc import Callable
 from concurrent.futures import Future
 from contextlib import suppress
 from contextvars import copy_context
@@ -58,8 +57,6 @@ from effactor_interpreters.runtime.state.replies import Reply, settle
 from effactor_interpreters.runtime.state.thread_turn import ThreadRequest, ThreadTurn
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
     from effactor_interpreters.runtime.state.cell import Cell
 
 LINGER: Final = 0.01

@@ -17,9 +17,8 @@ Invariants:
 Rejected: a lock around the actor's timers, watches and stash. Each ordinary actor would pay for it.
 """
 
-from __future__ import annotations
-
 from asyncio import CancelledError
+from collections.abc import Awaitable, Callable
 from concurrent.futures import Future
 from contextlib import suppress
 from contextvars import Context, ContextVar, copy_context
@@ -27,7 +26,7 @@ from dataclasses import dataclass
 from functools import partial, wraps
 from inspect import iscoroutinefunction
 from threading import get_ident
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, ParamSpec, TypeVar
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from effactor._internal.quoting import text_of
 from effactor.actors._actor import Actor
@@ -43,13 +42,9 @@ from effactor_interpreters.runtime.state.replies import Reply, settle
 from effactor_interpreters.runtime.turns.current_task import Steps, coroutine
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
-
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.envelope import MessageEnvelope
 
-A = TypeVar("A")
-P = ParamSpec("P")
 
 _CURRENT_CALL: Final[ContextVar[ThreadCall | None]] = ContextVar(
     "effactor_thread_turn", default=None
@@ -117,7 +112,7 @@ class ThreadTurn:
 
     # ------------------------------------------------------------ in the thread
 
-    def run(self, function: Callable[..., A], *args: object) -> A:
+    def run[A](self, function: Callable[..., A], *args: object) -> A:
         """Call the handler or hook."""
         self.thread = get_ident()
         try:
@@ -132,19 +127,19 @@ class ThreadTurn:
             # hold a database connection.
             self.cell.system.world.step_hooks().after_thread_call()
 
-    def _run_as_current(self, function: Callable[..., A], args: tuple[object, ...]) -> A:
+    def _run_as_current[A](self, function: Callable[..., A], args: tuple[object, ...]) -> A:
         token = _CURRENT_CALL.set(ThreadCall(self, self.envelope))
         try:
             return function(*args)
         finally:
             _CURRENT_CALL.reset(token)
 
-    def call(self, function: Callable[[], A]) -> A:
+    def call[A](self, function: Callable[[], A]) -> A:
         """Let the actor call *function* on the event loop, and block until it has."""
         result: A = self._hand_over(function, is_awaited=False)
         return result
 
-    def wait_for(self, function: Callable[[], Awaitable[A]]) -> A:
+    def wait_for[A](self, function: Callable[[], Awaitable[A]]) -> A:
         """Let the actor await the result of *function*, and block until it has.
 
         Raises:
@@ -307,7 +302,7 @@ def context_outside_of_turn() -> Context | None:
     return context
 
 
-def also_in_threads(function: Callable[P, A]) -> Callable[P, A]:
+def also_in_threads[**P, A](function: Callable[P, A]) -> Callable[P, A]:
     """Let a handler or hook in a thread call a *function* that must run on the event loop."""
 
     @wraps(function)

@@ -8,16 +8,14 @@ another process, so a message that has left this process counts as taken.
 The `Terminated` of an actor's own child carries such a flag too, because a restart cancels it.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, final
 from weakref import WeakKeyDictionary, WeakValueDictionary
 
+from effactor.actors._ref import ActorRef
 from effactor_interpreters.runtime.state.cell_extras import instance_of
 
 if TYPE_CHECKING:
-    from effactor.actors._ref import ActorRef
     from effactor_interpreters.fibers.timer_handle import TimerHandle
     from effactor_interpreters.runtime.state.cell import Cell
 

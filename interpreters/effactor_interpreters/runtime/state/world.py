@@ -17,8 +17,9 @@ to the world's `RuntimeObserver`, whose methods are optional. Stream agents are 
 runtime. They report to the simulator through `stream_observer`, which is None in other worlds.
 """
 
-from __future__ import annotations
-
+from collections import deque
+from collections.abc import Callable, Coroutine, Mapping, Sequence
+from contextlib import AbstractContextManager
 from typing import TYPE_CHECKING, Any, Protocol
 
 from effactor_interpreters.fibers.timer_handle import TimerHandle
@@ -26,9 +27,6 @@ from effactor_interpreters.runtime.state.step_hooks import StepHooks
 
 if TYPE_CHECKING:
     import asyncio
-    from collections import deque
-    from collections.abc import Callable, Coroutine, Mapping, Sequence
-    from contextlib import AbstractContextManager
     from datetime import datetime
     from random import Random
     from uuid import UUID

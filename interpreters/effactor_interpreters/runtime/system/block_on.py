@@ -18,17 +18,17 @@ Rejected:
 * A free function, which could not know the event loop of a ref.
 """
 
-from __future__ import annotations
-
 import asyncio
 import sys
 import threading
+from collections.abc import Awaitable, Callable
 from concurrent.futures import Future
 from functools import partial
 from inspect import CORO_CREATED, getcoroutinestate, isawaitable, iscoroutine
-from typing import TYPE_CHECKING, TypeVar, cast, final, override
+from typing import cast, final, override
 
 from effactor._internal.quoting import outlined
+from effactor.programs._exits import Died, Succeeded
 from effactor.programs._structure import is_program
 from effactor_interpreters.fibers.context.variables import (
     PrivateContext,
@@ -41,6 +41,7 @@ from effactor_interpreters.runtime.lifecycle.shutdown import DEFAULT_TIMEOUT, ha
 from effactor_interpreters.runtime.state.loop_checks import check_not_forked, wrong_loop_message
 from effactor_interpreters.runtime.state.owning_systems import ENTERED_SYSTEM, OWNING_SYSTEMS
 from effactor_interpreters.runtime.state.parts import Part
+from effactor_interpreters.runtime.state.system import System
 from effactor_interpreters.runtime.state.thread_turn import context_outside_of_turn, turn_of_thread
 from effactor_interpreters.runtime.system.block_on_ask import block_for_reply, take_ask_call
 from effactor_interpreters.runtime.threads.dispatchers import dispatchers_of
@@ -56,16 +57,8 @@ from effactor_interpreters.runtime.threads.loop_thread import (
 from effactor_interpreters.runtime.threads.process_exit import ExitHook, LoopForExit
 from effactor_interpreters.runtime.turns.current_task import Steps, coroutine
 
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
 
-    from effactor.programs._exits import Died, Succeeded
-    from effactor_interpreters.runtime.state.system import System
-
-A = TypeVar("A")
-
-
-def block_on(
+def block_on[A](
     system: System,
     work: Awaitable[A],
     *,
@@ -157,7 +150,7 @@ def _check_process(system: System) -> None:
         )
 
 
-def _await_in_task(system: System, function: Callable[[], Awaitable[A]]) -> A:
+def _await_in_task[A](system: System, function: Callable[[], Awaitable[A]]) -> A:
     loop = system.loop
     if loop.is_closed():
         raise RuntimeError(f"block_on: {wrong_loop_message(system)}")
@@ -179,7 +172,7 @@ def _await_in_task(system: System, function: Callable[[], Awaitable[A]]) -> A:
     return call() if context is None else context.run(call)
 
 
-async def _within(system: System, function: Callable[[], Awaitable[A]]) -> A:
+async def _within[A](system: System, function: Callable[[], Awaitable[A]]) -> A:
     """Await the result of *function*, as inside of `async with system`."""
     with using_values({ENTERED_SYSTEM: system, OWNING_SYSTEMS: (system,)}):
         return await function()

@@ -13,31 +13,26 @@ Rejected:
 * Letting `ref.ask` return an object of our own. `asyncio.create_task` needs a real coroutine.
 """
 
-from __future__ import annotations
-
 from asyncio import current_task
+from collections.abc import Awaitable
+from concurrent.futures import Future
 from contextvars import Context
 from functools import partial
 from inspect import CORO_CREATED, getcoroutinestate
 from types import CoroutineType
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
+from typing import Any, Final, NamedTuple, cast
 
+from effactor._internal.arguments import Duration
+from effactor.actors._envelope import SendOptions
 from effactor.actors._ref import ActorRef, instead_of_ask
 from effactor_interpreters.runtime.lifecycle.shutdown import has_deadline_ahead
 from effactor_interpreters.runtime.state.cell import Cell
+from effactor_interpreters.runtime.state.system import System
 from effactor_interpreters.runtime.state.thread_run import could_be_in_run
 from effactor_interpreters.runtime.threads.from_threads import ask_from_thread, try_ask_directly
 from effactor_interpreters.runtime.threads.interruptions import InterruptionCheck
 from effactor_interpreters.runtime.threads.loop_thread import block_until_done
 from effactor_interpreters.runtime.turns.current_task import running_loop
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable
-    from concurrent.futures import Future
-
-    from effactor._internal.arguments import Duration
-    from effactor.actors._envelope import SendOptions
-    from effactor_interpreters.runtime.state.system import System
 
 _REPLACES_RUN_MARK: Final = "__effactor_replaces_run__"
 

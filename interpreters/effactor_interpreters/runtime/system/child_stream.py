@@ -1,10 +1,10 @@
 """`context.stream` with the class of an actor: an ephemeral child that lives for one stream."""
 
-from __future__ import annotations
+from collections.abc import Callable
+from typing import Any, cast, final, override
 
-from typing import TYPE_CHECKING, Any, cast, final, override
-
-from effactor.actors._ask_tell_stop import Stop
+from effactor.actors._actor import Actor
+from effactor.actors._ask_tell_stop import AskEphemeral, Stop
 from effactor.actors._errors import AskTimeout
 from effactor.actors._ref import ActorRef, HowToStop
 from effactor.actors._spawn_join_watch import Join
@@ -12,22 +12,16 @@ from effactor.programs._operation import Operation
 from effactor.programs._program import Always, Ensure, FlatMap, Program, Pure
 from effactor.programs._structure import factory_name
 from effactor.streams._iterated import Iterated
+from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.runtime.actors.ephemeral_ask import create_ephemeral, start_ephemeral
 from effactor_interpreters.runtime.asking.reply_consumers import (
     ReplyStream,
     call_on_system_thread,
 )
 from effactor_interpreters.runtime.lifecycle.start_and_stop import stop_cell
+from effactor_interpreters.runtime.state.cell import Cell
+from effactor_interpreters.runtime.state.runs import Sender
 from effactor_interpreters.runtime.system.run_free import run_as_actor
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor.actors._actor import Actor
-    from effactor.actors._ask_tell_stop import AskEphemeral
-    from effactor_interpreters.fibers.fiber import Fiber
-    from effactor_interpreters.runtime.state.cell import Cell
-    from effactor_interpreters.runtime.state.runs import Sender
 
 
 @final

@@ -10,33 +10,32 @@ event loop. A thread whose event loop has no system, or that has no event loop, 
 `tell_threadsafe` and `ask_threadsafe`. They use the only open system of the process.
 """
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 from weakref import WeakKeyDictionary
 
 from effactor._internal.quoting import quoted
 from effactor._steps.scopes import PROGRAM_BODY, current_scope
 from effactor.actors._errors import UnboundRef
+from effactor.actors._ref import ActorRef, Binding
 from effactor.actors._virtual import Address, VirtualId
-from effactor_interpreters.runtime.actors.finding import binding_for, no_actor_error, receiver
+from effactor_interpreters.runtime.actors.finding import (
+    MissingActor,
+    binding_for,
+    no_actor_error,
+    receiver,
+)
 from effactor_interpreters.runtime.actors.virtual_actors import activations_of
 from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.owning_systems import ENTERED_SYSTEM, OWNING_SYSTEMS
 from effactor_interpreters.runtime.state.parts import Part
+from effactor_interpreters.runtime.state.system import System
 from effactor_interpreters.runtime.threads import loop_thread
 from effactor_interpreters.runtime.threads.from_threads import VirtualReceiver
 from effactor_interpreters.runtime.turns.current_task import running_loop
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-
-    from effactor.actors._ref import ActorRef, Binding
-    from effactor_interpreters.runtime.actors.finding import MissingActor
-    from effactor_interpreters.runtime.state.system import System
 
 _ALL_SYSTEMS: Final[WeakKeyDictionary[System, None]] = WeakKeyDictionary()
 

@@ -11,13 +11,12 @@ Invariants:
   wait leads through a task or another replica.
 """
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 from effactor._internal.arguments import check_type
+from effactor.actors._actor import Actor
 from effactor.actors._errors import ActorStopped, AskTimeout
 from effactor.actors._ref import ActorRef
 from effactor.actors._virtual import Address, VirtualId
@@ -29,14 +28,10 @@ from effactor_interpreters.runtime.persistence.service_check import service_chec
 from effactor_interpreters.runtime.state.envelope import Question
 from effactor_interpreters.runtime.state.held_sends import held_sends
 from effactor_interpreters.runtime.state.loop_checks import check_on_loop
+from effactor_interpreters.runtime.state.system import System
 from effactor_interpreters.runtime.state.system_messages import BetweenMessages
 from effactor_interpreters.storage.errors import StoreFailed
-from effactor_interpreters.storage.store import Deletion
-
-if TYPE_CHECKING:
-    from effactor.actors._actor import Actor
-    from effactor_interpreters.runtime.state.system import System
-    from effactor_interpreters.storage.store import Store, StoredName
+from effactor_interpreters.storage.store import Deletion, Store, StoredName
 
 DELIVERY_TIMEOUT: Final = 5.0
 """For how many seconds a deletion waits until the actor's own messages are delivered."""

@@ -1,15 +1,14 @@
 """The events of a system: call a function for each event, or iterate over the events."""
 
-from __future__ import annotations
-
 import asyncio
 import inspect
 import itertools
 from asyncio import CancelledError
+from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass
 from itertools import takewhile
-from typing import TYPE_CHECKING, Any, Final, Self, cast
+from typing import Any, Final, Self, cast
 from weakref import WeakKeyDictionary
 
 from effactor import events
@@ -19,12 +18,7 @@ from effactor._internal.type_aliases import unaliased
 from effactor_interpreters.runtime.actors.configured import convert_to_configured
 from effactor_interpreters.runtime.asking.channel import Channel
 from effactor_interpreters.runtime.state.loop_checks import check_on_loop
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor_interpreters.runtime.state.system import System
-
+from effactor_interpreters.runtime.state.system import System
 
 _ALL_KINDS: Final[frozenset[type[events.SystemEvent]]] = frozenset(
     kind for base in (events.MessageEvent, events.ActorEvent) for kind in base.__subclasses__()

@@ -1,14 +1,14 @@
 """Private systems: one for each actor that is started by `actor.start()`, and ends with it."""
 
-from __future__ import annotations
-
 import asyncio
-from typing import TYPE_CHECKING, TypeVar, override
+from typing import override
 
 from effactor._internal.quoting import quoted
+from effactor.actors._actor import Actor
 from effactor.actors._checks import check_spawn
-from effactor.actors._spawn_options import DEFAULT
-from effactor.actors._supervision import Directive, OneForOneStrategy
+from effactor.actors._ref import ActorRef
+from effactor.actors._spawn_options import DEFAULT, Props
+from effactor.actors._supervision import Directive, OneForOneStrategy, SupervisorStrategy
 from effactor_interpreters.runtime.actors.spawning import create, start_cell
 from effactor_interpreters.runtime.lifecycle.start_and_stop import stop_cell
 from effactor_interpreters.runtime.state.cell import Cell
@@ -22,14 +22,6 @@ from effactor_interpreters.runtime.system.assembly import (
 )
 from effactor_interpreters.runtime.threads.dispatchers import dispatchers_of
 from effactor_interpreters.runtime.threads.thread_calls import ThreadCalls
-
-if TYPE_CHECKING:
-    from effactor.actors._actor import Actor
-    from effactor.actors._ref import ActorRef
-    from effactor.actors._spawn_options import Props
-    from effactor.actors._supervision import SupervisorStrategy
-
-M = TypeVar("M")
 
 _CANNOT_RESTART = (
     "%s stops because it raised %s; an actor that was started with start() cannot restart"
@@ -58,7 +50,7 @@ class PrivateSystem(System):
         self._root: Cell | None = None
         self._root_strategy = OneForOneStrategy(decider=self._decide_to_stop)
 
-    async def start(self, actor: Actor[M], name: str | None, how: Props) -> ActorRef[M]:
+    async def start[M](self, actor: Actor[M], name: str | None, how: Props) -> ActorRef[M]:
         """Start the actor; the system ends if that fails."""
 
         def make() -> Actor[M]:
@@ -117,7 +109,7 @@ class PrivateSystem(System):
                 self.world.deliver(other, StopRequest("graceful", cell.full_path))
 
 
-async def start(actor: Actor[M], name: str | None = None, how: Props = DEFAULT) -> ActorRef[M]:
+async def start[M](actor: Actor[M], name: str | None = None, how: Props = DEFAULT) -> ActorRef[M]:
     """Start an existing actor instance in a private system. Return its ref after `on_started`."""
     kind = type(actor).__name__
     cell = getattr(actor, "_cell", None)

@@ -1,9 +1,8 @@
 """Run a program from a coroutine: as an actor, or as a run of its own."""
 
-from __future__ import annotations
-
+from collections.abc import Callable
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from returns.result import Success
 
@@ -15,24 +14,19 @@ from effactor.programs._again import Again, rounds_after
 from effactor.programs._exits import FailedWith, Succeeded
 from effactor.programs._program import Program
 from effactor.programs._structure import require_program
-from effactor_interpreters.fibers.context.variables import using_values
+from effactor_interpreters.fibers.context.variables import Carried, using_values
 from effactor_interpreters.fibers.diagnosis.discarded_programs import check_result
+from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.runtime.lifecycle.finishing_runs import FinishingRuns
 from effactor_interpreters.runtime.lifecycle.join import call_when_stopped
 from effactor_interpreters.runtime.lifecycle.shutdown import shutdown_of
 from effactor_interpreters.runtime.lifecycle.shutdown_gate import check_accepts_outside_work
+from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.closed_mailbox import why_stopped
 from effactor_interpreters.runtime.state.loop_checks import check_on_loop
 from effactor_interpreters.runtime.state.runs import ProgramRun, end_of, result_for_caller
+from effactor_interpreters.runtime.state.system import System
 from effactor_interpreters.runtime.turns.turn import STOPPED
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor_interpreters.fibers.context.variables import Carried
-    from effactor_interpreters.fibers.fiber import Fiber
-    from effactor_interpreters.runtime.state.cell import Cell
-    from effactor_interpreters.runtime.state.system import System
 
 
 async def run_free(

@@ -13,24 +13,27 @@ A child run is a fiber of its parent's `ProgramRun`, so that interrupts, reports
 treat it like any other branch. Under plain `run_free`, a child has no id of its own.
 """
 
-from __future__ import annotations
-
+from asyncio import Future
 from collections import OrderedDict, deque
+from collections.abc import Sequence
 from contextlib import suppress
 from functools import partial
+from types import TracebackType
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast, final, override
 
 from effactor._internal.lazy_annotations import cached_signature
 from effactor._internal.quoting import quoted
 from effactor._steps.scopes import current_scope
 from effactor.actors._errors import ActorStopped, MailboxFull
-from effactor.programs._again import in_rounds
+from effactor.programs._again import Again, in_rounds
 from effactor.programs._errors import RunCancelled
-from effactor.programs._exits import Died, Interrupted, Succeeded
+from effactor.programs._exits import Died, Exit, Interrupted, Succeeded
 from effactor.programs._names import name_of
-from effactor.programs._program import Block, Handle
+from effactor.programs._program import AnyProgram, Block, Handle, Program
 from effactor.programs._runs import (
     FAILED_BEFORE,
+    RunChild,
+    StartIndependent,
     check_run_id,
     check_signal_arguments,
     id_taken_error,
@@ -45,6 +48,7 @@ from effactor_interpreters.fibers.context.variables import using_values
 from effactor_interpreters.fibers.coordination import RunSignals
 from effactor_interpreters.fibers.diagnosis.discarded_programs import check_result
 from effactor_interpreters.fibers.diagnosis.exception_notes import LOG, log_lost_error
+from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.fibers.frames import innermost_waits
 from effactor_interpreters.fibers.in_place import in_place
 from effactor_interpreters.fibers.scopes import AmongHandlers
@@ -55,21 +59,15 @@ from effactor_interpreters.runtime.state.chosen_ids import InternalId
 from effactor_interpreters.runtime.state.dead_letters import UNREAD
 from effactor_interpreters.runtime.state.held_sends import held_sends
 from effactor_interpreters.runtime.state.parts import Part
-from effactor_interpreters.runtime.state.runs import ProgramRun, path_of_run, result_for_caller
+from effactor_interpreters.runtime.state.runs import (
+    ProgramRun,
+    Sender,
+    path_of_run,
+    result_for_caller,
+)
 from effactor_interpreters.runtime.turns.run_queue import TELL_THRESHOLD
 
 if TYPE_CHECKING:
-    from asyncio import Future
-    from collections.abc import Sequence
-    from types import TracebackType
-
-    from effactor._internal.typevars import A
-    from effactor.programs._again import Again
-    from effactor.programs._exits import Exit
-    from effactor.programs._program import AnyProgram, Program
-    from effactor.programs._runs import RunChild, StartIndependent
-    from effactor_interpreters.fibers.fiber import Fiber
-    from effactor_interpreters.runtime.state.runs import Sender
     from effactor_interpreters.runtime.state.system import System
 
 REMEMBERED_RUNS: Final = 10_000
@@ -238,7 +236,7 @@ class RunsInMemory:
             LOG.warning(FAILED_BEFORE, quoted(id))
         await self._yield_now_and_then()
 
-    async def run(self, program: Program[A | Again, Any], *, id: str) -> A:  # noqa: A002
+    async def run[A](self, program: Program[A | Again, Any], *, id: str) -> A:  # noqa: A002
         result: A = await self._start("run", program, id).result(self._system)
         return result
 

@@ -1,10 +1,7 @@
 """`Runs`: the verbs that `system.runs` and `Durable` have in common."""
 
-from __future__ import annotations
-
 from typing import Any, Protocol
 
-from effactor._internal.typevars import A
 from effactor.programs._again import Again
 from effactor.programs._program import Program
 
@@ -36,7 +33,7 @@ class Runs(Protocol):
         """
         ...
 
-    async def run(self, program: Program[A | Again, Any], *, id: str) -> A:  # noqa: A002
+    async def run[A](self, program: Program[A | Again, Any], *, id: str) -> A:  # noqa: A002
         """Call `start`, and then `result`.
 
         Args:

@@ -1,10 +1,9 @@
 """Streams in an actor system: how a program opens a source, and `async for` over a stream."""
 
-from __future__ import annotations
-
-from collections.abc import AsyncIterable, Callable, Iterator
+from asyncio import Future, Task
+from collections.abc import AsyncIterable, Awaitable, Callable, Iterator
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, cast, final, override
+from typing import Any, Final, cast, final, override
 
 from effactor.programs._do import Do, program
 from effactor.streams._iterated import Iterated
@@ -12,6 +11,7 @@ from effactor.streams._sources import AwaitSource, IteratorSource, Open, Opened
 from effactor.streams._stream import Stream
 from effactor.topics._topic import Subscription
 from effactor_interpreters.fibers.attempts import on_iterator_read
+from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.runtime.asking.channel import Channel
 from effactor_interpreters.runtime.asking.reply_consumers import call_on_system_thread
 from effactor_interpreters.runtime.asking.stream_sources import (
@@ -21,16 +21,10 @@ from effactor_interpreters.runtime.asking.stream_sources import (
 )
 from effactor_interpreters.runtime.handling.task_calls import await_in_task
 from effactor_interpreters.runtime.state.replies import settle
+from effactor_interpreters.runtime.state.runs import Sender
+from effactor_interpreters.runtime.state.system import System
 from effactor_interpreters.runtime.system.run_free import run_free
 from effactor_interpreters.runtime.topics.system_topics import open_messages
-
-if TYPE_CHECKING:
-    from asyncio import Future, Task
-    from collections.abc import Awaitable
-
-    from effactor_interpreters.fibers.fiber import Fiber
-    from effactor_interpreters.runtime.state.runs import Sender
-    from effactor_interpreters.runtime.state.system import System
 
 
 def _open(operation: Open, fiber: Fiber[Sender]) -> Opened:

@@ -1,13 +1,13 @@
 """The implementation of `free_ask_stream`, and of the operations that read its replies."""
 
-from __future__ import annotations
-
+from collections.abc import Callable
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, override
+from typing import Any, Final, override
 
 from returns.maybe import Maybe, Nothing, Some
 
 from effactor.actors._streamed_replies import AskStream, CloseReplies, NextReply, Replies
+from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.fibers.outcomes import SUSPENDED, OperationFailed
 from effactor_interpreters.runtime.actors.finding import no_actor_error, receiver
 from effactor_interpreters.runtime.asking.asker import Asker, ask_seconds
@@ -15,16 +15,10 @@ from effactor_interpreters.runtime.asking.deadlocks import Party, external_consu
 from effactor_interpreters.runtime.asking.reply_consumers import wait_for_item
 from effactor_interpreters.runtime.asking.streamed_reply import StreamedReply
 from effactor_interpreters.runtime.asking.subtasks import check_retried_stream, new_envelope
+from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.handler_outcomes import as_failure
 from effactor_interpreters.runtime.state.replies import FiberWait, WaitEdge
-from effactor_interpreters.runtime.state.runs import ProgramRun
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor_interpreters.fibers.fiber import Fiber
-    from effactor_interpreters.runtime.state.cell import Cell
-    from effactor_interpreters.runtime.state.runs import Sender
+from effactor_interpreters.runtime.state.runs import ProgramRun, Sender
 
 
 def _ask(operation: AskStream[Any, Any], fiber: Fiber[Sender]) -> Replies[Any, Any]:

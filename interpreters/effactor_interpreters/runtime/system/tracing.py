@@ -1,7 +1,5 @@
 """`trace_messages`: switch on OpenTelemetry. `fibers/context/propagation.py` has the design."""
 
-from __future__ import annotations
-
 from importlib import import_module
 from typing import TYPE_CHECKING
 

@@ -11,10 +11,9 @@ Rejected: asking which actor's context the thread has. A handler may start a thr
 awaits, and that thread must wait for room.
 """
 
-from __future__ import annotations
-
 import asyncio
 import sys
+from collections.abc import Iterator
 from concurrent.futures import Future, thread
 from traceback import walk_stack
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast, final
@@ -28,8 +27,6 @@ from effactor_interpreters.runtime.state.replies import ROOM_OF, ProgramWait
 from effactor_interpreters.runtime.threads.daemon_threads import run_jobs
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
-
     from effactor_interpreters.runtime.state.cell import Cell
 
 _INTERVAL: Final = 0.5  # seconds between two searches for a cycle

@@ -9,24 +9,17 @@ Invariant: a thread ends only with its executor, and not while it is idle. Other
 belongs to one thread, such as a `sqlite3` connection, would break at a random moment.
 """
 
-from __future__ import annotations
-
 import weakref
+from collections.abc import Callable
 from concurrent.futures import Executor, Future
 from contextvars import Context
 from functools import partial
 from queue import SimpleQueue
 from threading import Thread
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, ParamSpec, TypeVar, final, override
+from typing import Any, Final, NamedTuple, final, override
 
 from effactor._internal.shown_errors import get_logger
 from effactor_interpreters.thread_basics import run_and_settle
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-A = TypeVar("A")
-P = ParamSpec("P")
 
 _LOG: Final = get_logger("effactor.actor")
 
@@ -64,7 +57,7 @@ class DaemonThreads(Executor):
         self._threads.append(thread)
 
     @override
-    def submit(self, fn: Callable[P, A], /, *args: P.args, **kwargs: P.kwargs) -> Future[A]:
+    def submit[**P, A](self, fn: Callable[P, A], /, *args: P.args, **kwargs: P.kwargs) -> Future[A]:
         are_all_busy = len(self._unfinished) >= len(self._threads)
         if are_all_busy and len(self._threads) < self._size:
             self._grow()

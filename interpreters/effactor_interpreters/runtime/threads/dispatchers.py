@@ -12,16 +12,14 @@ Invariants:
 * The size of a pool never depends on the machine, so the simulator meets the same limits.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 import sys
-from collections.abc import Mapping
+from collections.abc import Callable, Iterator, Mapping
 from concurrent.futures import Executor, ThreadPoolExecutor
 from functools import partial
 from inspect import getmembers_static, isfunction
-from typing import TYPE_CHECKING, Any, Final, final, override
+from typing import Any, Final, final, override
 
 from effactor._internal import defaults
 from effactor._internal.arguments import count
@@ -30,18 +28,14 @@ from effactor.actors._actor import Actor
 from effactor.actors._behavior import NoGuardHolds
 from effactor.actors._pool import Pool, PoolFront
 from effactor.actors._spawn_options import DEFAULT, Props
+from effactor_interpreters.runtime.state.cell import Cell
+from effactor_interpreters.runtime.state.envelope import MessageEnvelope
 from effactor_interpreters.runtime.state.hosts import Hosts, Placement
 from effactor_interpreters.runtime.state.parts import Part
+from effactor_interpreters.runtime.state.system import System
 from effactor_interpreters.runtime.state.thread_run import LINGER, ThreadRun
 from effactor_interpreters.runtime.state.thread_turn import ThreadTurn, is_def_hook
 from effactor_interpreters.runtime.threads.daemon_threads import DaemonThreads
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-
-    from effactor_interpreters.runtime.state.cell import Cell
-    from effactor_interpreters.runtime.state.envelope import MessageEnvelope
-    from effactor_interpreters.runtime.state.system import System
 
 THREAD: Final = "thread"
 PROCESS: Final = "process"

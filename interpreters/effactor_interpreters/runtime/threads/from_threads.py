@@ -17,24 +17,25 @@ A virtual actor may start or stop while a message is on its way, so only the cal
 cell: see `VirtualReceiver`.
 """
 
-from __future__ import annotations
-
 import asyncio
 import weakref
+from collections.abc import Callable
 from concurrent.futures import Future
 from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
 from threading import get_ident
-from typing import TYPE_CHECKING, Any, Final, cast, final
+from typing import Any, Final, cast, final
 
 from effactor._internal.arguments import Duration
 from effactor._internal.quoting import error_text
 from effactor._steps.scopes import get_current_scope
 from effactor._steps.work import unstored_work
+from effactor.actors._envelope import MessageKind, SendOptions
 from effactor.actors._errors import ActorStopped, MailboxFull
 from effactor_interpreters.runtime.asking.ask import ask_nowait
 from effactor_interpreters.runtime.asking.asker import ask_seconds
+from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.closed_mailbox import why_stopped
 from effactor_interpreters.runtime.state.dead_letters import NOBODY, UNDELIVERED
 from effactor_interpreters.runtime.state.envelope import (
@@ -44,10 +45,12 @@ from effactor_interpreters.runtime.state.envelope import (
 )
 from effactor_interpreters.runtime.state.held_sends import HELD_SENDS, held_sends, try_hold
 from effactor_interpreters.runtime.state.loop_checks import check_not_forked
+from effactor_interpreters.runtime.state.mailbox import MessageQueue
 from effactor_interpreters.runtime.state.replies import outcome
 from effactor_interpreters.runtime.state.runs import acting_as
+from effactor_interpreters.runtime.state.system import System
 from effactor_interpreters.runtime.state.thread_run import could_be_in_run
-from effactor_interpreters.runtime.state.thread_turn import turn_of_thread
+from effactor_interpreters.runtime.state.thread_turn import ThreadTurn, turn_of_thread
 from effactor_interpreters.runtime.threads.awaited_threads import (
     job_of_this_thread,
     watch_for_cycle,
@@ -58,15 +61,6 @@ from effactor_interpreters.runtime.threads.thread_futures import (
     wait_for_reply,
 )
 from effactor_interpreters.runtime.turns.current_task import running_loop
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor.actors._envelope import MessageKind, SendOptions
-    from effactor_interpreters.runtime.state.cell import Cell
-    from effactor_interpreters.runtime.state.mailbox import MessageQueue
-    from effactor_interpreters.runtime.state.system import System
-    from effactor_interpreters.runtime.state.thread_turn import ThreadTurn
 
 _LOOP_CLOSED: Final = "cannot be reached: the event loop of its system is closed"
 

@@ -15,19 +15,17 @@ https://github.com/python/cpython/blob/v3.14.8/Lib/logging/__init__.py
 Rejected: refusing each call in a signal handler. `block_on(system.shutdown())` is a natural one.
 """
 
-from __future__ import annotations
-
 import inspect
 import logging
 import signal
 import threading
+from collections.abc import Callable, Iterator
 from concurrent.futures import Future
+from types import FrameType
 from typing import TYPE_CHECKING, Final, cast, final
 
 if TYPE_CHECKING:
     from asyncio import AbstractEventLoop
-    from collections.abc import Callable, Iterator
-    from types import FrameType
 
 _MAX_UNANSWERED_CHECKS: Final = 5
 

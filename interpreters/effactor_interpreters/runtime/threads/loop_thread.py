@@ -8,30 +8,22 @@ Invariants:
   the caller is waiting. So after Ctrl-C, nothing uses the caller's connection any more.
 """
 
-from __future__ import annotations
-
 import asyncio
 import sys
 import threading
 import weakref
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from concurrent.futures import Executor, Future
 from contextvars import Context
 from functools import partial
 from queue import Empty, SimpleQueue
-from typing import TYPE_CHECKING, Any, Final, ParamSpec, TypeVar, final, override
+from typing import Any, Final, final, override
 
 from effactor._internal.shown_errors import get_logger
 from effactor.programs._exits import Died, Succeeded
 from effactor_interpreters.runtime.threads.interruptions import InterruptionCheck
 from effactor_interpreters.storage.forks import never_finalize, watch_forks
 from effactor_interpreters.thread_basics import is_dropped, run_and_settle, wait_for_loop
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable
-
-A = TypeVar("A")
-P = ParamSpec("P")
 
 _LOG: Final = get_logger("effactor.actor")
 
@@ -73,7 +65,7 @@ class CallerThread(Executor):
         self._jobs = JobsOfCaller()
 
     @override
-    def submit(self, fn: Callable[P, A], /, *args: P.args, **kwargs: P.kwargs) -> Future[A]:
+    def submit[**P, A](self, fn: Callable[P, A], /, *args: P.args, **kwargs: P.kwargs) -> Future[A]:
         future: Future[A] = Future()
         self._jobs.put(partial(_run_job, future, partial(fn, *args, **kwargs)))
         return future
@@ -112,7 +104,7 @@ def block_until_done(
         raise RuntimeError(_DROPPED)
 
 
-def _run_job(future: Future[A], function: Callable[[], A]) -> None:
+def _run_job[A](future: Future[A], function: Callable[[], A]) -> None:
     if future.set_running_or_notify_cancel():
         run_and_settle(future, function, catching=Exception)  # Ctrl-C is meant for the caller
 
@@ -143,7 +135,9 @@ class LoopThread:
         """Whether a call from here would run on the loop of a simulation."""
         return is_in_simulation()
 
-    def call(self, function: Callable[[], Awaitable[A]], caller: CallerThread | None = None) -> A:
+    def call[A](
+        self, function: Callable[[], Awaitable[A]], caller: CallerThread | None = None
+    ) -> A:
         """Await a function on the loop, with the caller's context variables; return its result."""
         check_python_still_runs_threads()
         return call_on_loop(simulated_loop() or self._started(), function, caller)
@@ -181,7 +175,7 @@ def check_python_still_runs_threads() -> None:
         )
 
 
-def call_on_loop(
+def call_on_loop[A](
     loop: asyncio.AbstractEventLoop,
     function: Callable[[], Awaitable[A]],
     caller: CallerThread | None = None,
@@ -224,7 +218,7 @@ class _CancellableCall:
         # Not an `Event`, whose lock a further signal could leave held.
         self._cleaned_up: SimpleQueue[object] = SimpleQueue()
 
-    async def run(self, function: Callable[[], Awaitable[A]]) -> Succeeded[A] | Died:
+    async def run[A](self, function: Callable[[], Awaitable[A]]) -> Succeeded[A] | Died:
         if self._is_cancelled:
             raise asyncio.CancelledError
         self._task = asyncio.current_task()
@@ -250,7 +244,7 @@ class _CancellableCall:
             _LOG.warning(text, seconds)
 
 
-async def outcome_of(function: Callable[[], Awaitable[A]]) -> Succeeded[A] | Died:
+async def outcome_of[A](function: Callable[[], Awaitable[A]]) -> Succeeded[A] | Died:
     """Await *function*, and return its result or exception as a value.
 
     If we raised the exception, `SystemExit` would end the event loop, although it is meant for the
@@ -263,7 +257,7 @@ async def outcome_of(function: Callable[[], Awaitable[A]]) -> Succeeded[A] | Die
         return Died(error)
 
 
-def result_of(outcome: Succeeded[A] | Died) -> A:
+def result_of[A](outcome: Succeeded[A] | Died) -> A:
     """Return the result that `outcome_of` has wrapped, or raise its exception."""
     if isinstance(outcome, Died):
         raise outcome.defect

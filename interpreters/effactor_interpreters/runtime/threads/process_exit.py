@@ -4,21 +4,14 @@ Invariant: the hook runs after the application's threads have ended, unless they
 those threads may use the system to their end.
 """
 
-from __future__ import annotations
-
 import asyncio
 import atexit
 import os
-from typing import TYPE_CHECKING, Final, TypeVar, TypeVarTuple, final, override
+from collections.abc import Callable
+from concurrent.futures import Executor
+from typing import Final, final, override
 
 from effactor_interpreters.runtime.threads.daemon_threads import DaemonThreads
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from concurrent.futures import Executor
-
-A = TypeVar("A")
-Arguments = TypeVarTuple("Arguments")
 
 _THREADS_AT_EXIT: Final = 8
 
@@ -55,7 +48,7 @@ class LoopForExit(asyncio.SelectorEventLoop):
         self._threads_at_exit = DaemonThreads(_THREADS_AT_EXIT, "effactor-exit")
 
     @override
-    def run_in_executor(
+    def run_in_executor[*Arguments, A](
         self, executor: Executor | None, func: Callable[[*Arguments], A], *args: *Arguments
     ) -> asyncio.Future[A]:
         try:

@@ -16,10 +16,10 @@ Rejected:
   a system that `block_on` has started uses them, because it shuts down while the process exits.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
+from collections.abc import Callable
+from concurrent.futures import Future
 from contextlib import suppress
 from contextvars import copy_context
 from inspect import isawaitable, iscoroutine
@@ -32,13 +32,10 @@ from effactor.programs._exits import Died, Succeeded
 from effactor.programs._names import name_of_function
 from effactor.programs._structure import is_program
 from effactor_interpreters.runtime.state.parts import Part
+from effactor_interpreters.runtime.state.system import System
 from effactor_interpreters.runtime.threads.dispatchers import dispatchers_of
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-    from concurrent.futures import Future
-
-    from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.runtime.state.world import World
 
 _Outcome = Succeeded[object] | Died

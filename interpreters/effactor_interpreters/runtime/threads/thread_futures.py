@@ -4,26 +4,21 @@ If a handler in a thread blocks for the reply, its actor waits for the reply too
 detection sees it, and a stop can cancel it.
 """
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Awaitable, Callable
 from concurrent.futures import Future, InvalidStateError
 from contextlib import suppress
 from functools import partial
 from itertools import count
-from typing import TYPE_CHECKING, Any, TypeAlias, final, override
+from typing import Any, final, override
 
 from effactor.actors._errors import Deadlock
 from effactor_interpreters.runtime.asking.ask import PendingAsk, begin_waiting
+from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.replies import Wait, WaitEdge, reject, settle, wait_for
 from effactor_interpreters.runtime.state.thread_turn import turn_of_thread
 
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
-
-    from effactor_interpreters.runtime.state.cell import Cell
-
-_Reply: TypeAlias = "asyncio.Future[object] | DirectReply"
+type _Reply = asyncio.Future[object] | DirectReply
 
 
 class FutureForThread(Future[Any]):

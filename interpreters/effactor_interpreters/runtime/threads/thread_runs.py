@@ -1,21 +1,16 @@
 """The event loop's side of a `ThreadRun`: begin it, serve it, and finish what it hands back."""
 
-from __future__ import annotations
-
 from asyncio import CancelledError
 from collections import deque
 from functools import partial
-from typing import TYPE_CHECKING
 
 from effactor.actors._behavior import NoGuardHolds
 from effactor_interpreters.runtime.handling.driver import batch
+from effactor_interpreters.runtime.state.cell import Cell
+from effactor_interpreters.runtime.state.envelope import MessageEnvelope
+from effactor_interpreters.runtime.state.mailbox import MessageQueue
 from effactor_interpreters.runtime.state.thread_run import ThreadRun, handler_in_run, may_have_run
 from effactor_interpreters.runtime.turns.current_task import Steps, coroutine
-
-if TYPE_CHECKING:
-    from effactor_interpreters.runtime.state.cell import Cell
-    from effactor_interpreters.runtime.state.envelope import MessageEnvelope
-    from effactor_interpreters.runtime.state.mailbox import MessageQueue
 
 
 def is_in_demand(cell: Cell) -> bool:

@@ -7,10 +7,9 @@ If the broker is in memory, and the group has no member in a system that goes on
 a graceful shutdown, which waits for us.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
+from collections.abc import Callable
 from contextvars import Context
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Protocol, cast
@@ -18,23 +17,20 @@ from typing import TYPE_CHECKING, Any, Final, Protocol, cast
 from effactor.actors._envelope import SendOptions
 from effactor.actors._errors import MailboxFull, MessageDropped, Unhandled
 from effactor.middleware._repeats import final_drop_of
+from effactor.topics._broker import Batch
 from effactor.topics._errors import Undecodable
+from effactor.topics._topic import Subscription, Topic
 from effactor_interpreters.fibers.context.topic_spans import delivery_attributes
-from effactor_interpreters.fibers.context.variables import using_values
+from effactor_interpreters.fibers.context.variables import Carried, using_values
 from effactor_interpreters.runtime.lifecycle.join import call_when_stopped
 from effactor_interpreters.runtime.lifecycle.shutdown_gate import context_inside
+from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.chosen_ids import InternalId
 from effactor_interpreters.runtime.state.replies import settle
 from effactor_interpreters.runtime.topics.subscriber_gaps import fail_at_gap, gap_before
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor.topics._broker import Batch
-    from effactor.topics._topic import Subscription, Topic
-    from effactor_interpreters.fibers.context.variables import Carried
     from effactor_interpreters.runtime.actors.actor_cell import ActorCell
-    from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.topics.group_retries import Deliveries, MessageAttempts
 
 _FULL_MAILBOX_PAUSE: Final = 0.1

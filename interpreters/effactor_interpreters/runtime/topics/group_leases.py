@@ -8,8 +8,6 @@ Rejected: renewing with `acknowledge`. That call gives a partition away if anoth
 joined, and the message would then have two handlers at once.
 """
 
-from __future__ import annotations
-
 from contextvars import Context
 from typing import TYPE_CHECKING, Final, final
 

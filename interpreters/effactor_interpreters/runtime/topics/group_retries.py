@@ -17,28 +17,23 @@ Invariants:
 Rejected: a separate topic for messages that wait for the next attempt. It would change the order.
 """
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Callable, Mapping, Sequence
 from math import ceil
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol, cast, final
 
 from effactor._internal.arguments import to_seconds
 from effactor._internal.quoting import one_line, quoted
 from effactor.actors._errors import AskFailed, HandlerFailed
-from effactor.topics._broker import Resent
+from effactor.topics._broker import Batch, Member, Output, Resent
 from effactor.topics._codecs import Encoded
 from effactor.topics._errors import Undecodable
-from effactor.topics._topic import PAUSE
+from effactor.topics._topic import PAUSE, Subscription, Topic
 from effactor_interpreters.runtime.state.dead_letters import FAILED, UNDECODABLE
 from effactor_interpreters.runtime.state.replies import settle
 from effactor_interpreters.runtime.topics.group_leases import RENEWALS_PER_LEASE, LeaseRenewals
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping, Sequence
-
-    from effactor.topics._broker import Batch, Member, Output
-    from effactor.topics._topic import Subscription, Topic
     from effactor_interpreters.runtime.state.system import System
 
 _MAX_REASON_LENGTH: Final = 2000  # we truncate a stored dead letter's reason to this length

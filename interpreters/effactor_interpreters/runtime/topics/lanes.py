@@ -13,25 +13,19 @@ Rejected: handing out later messages while one waits for its key. A process that
 gaps, and the messages after them would be handled twice.
 """
 
-from __future__ import annotations
-
 from collections import deque
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, TypeAlias, final
+from typing import Any, Final, final
 
-from effactor.topics._broker import discard_outputs
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping, Sequence
-
-    from effactor.topics._broker import Batch, BrokerBackend, Member, Output
-    from effactor.topics._topic import Key, Subscription
+from effactor.topics._broker import Batch, BrokerBackend, Member, Output, discard_outputs
+from effactor.topics._topic import Key, Subscription
 
 _MAX_WAITING: Final = 1000
 """The number of unhandled or unacknowledged messages at which we stop reading from the broker."""
 
-_LeaseId: TypeAlias = tuple[int, int]
+type _LeaseId = tuple[int, int]
 """A pair of a partition number and a lease number."""
 
 

@@ -1,26 +1,20 @@
 """The implementations of the topic operations: publish, subscribe and list subscribers."""
 
-from __future__ import annotations
+from collections.abc import Callable
+from typing import Any, Final, cast
 
-from typing import TYPE_CHECKING, Any, Final, cast
-
+from effactor.actors._ref import ActorRef
 from effactor.streams._join import Late
 from effactor.topics._operations import Publish, Subscribe, Subscribers
-from effactor_interpreters.fibers.fiber import describe_without_text
+from effactor_interpreters.fibers.fiber import Fiber, describe_without_text
 from effactor_interpreters.runtime.actors.finding import no_actor_error, receiver
 from effactor_interpreters.runtime.asking.subtasks import check_published
 from effactor_interpreters.runtime.handling.task_calls import await_in_task
 from effactor_interpreters.runtime.state import dead_letters
 from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.held_sends import held_sends
+from effactor_interpreters.runtime.state.runs import Sender
 from effactor_interpreters.runtime.topics.system_topics import topics_of
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor.actors._ref import ActorRef
-    from effactor_interpreters.fibers.fiber import Fiber
-    from effactor_interpreters.runtime.state.runs import Sender
 
 
 def _publish(operation: Publish, fiber: Fiber[Sender]) -> object:

@@ -15,35 +15,27 @@ delivered by any replica, so its second message could overtake its first, which 
 from another replica.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections import deque
+from collections.abc import Callable, Coroutine
 from contextvars import Context
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, NoReturn, final, override
+from typing import Any, Final, NamedTuple, NoReturn, final, override
 
 from effactor._internal.arguments import import_optional
-from effactor.topics._broker import RELOAD_AFTER_GAP, BrokerBackend
+from effactor.topics._broker import RELOAD_AFTER_GAP, BrokerBackend, Listener
 from effactor.topics._codecs import Encoded, encoded_from
 from effactor.topics._errors import Unencodable
-from effactor.topics._metadata import NO_METADATA
-from effactor_interpreters.fibers.context.variables import context_with
+from effactor.topics._metadata import NO_METADATA, MessageMetadata
+from effactor.topics._topic import Key, Subscription, Topic
+from effactor_interpreters.fibers.context.variables import Carried, context_with
 from effactor_interpreters.runtime.lifecycle.shutdown import shutdown_of
+from effactor_interpreters.runtime.state.system import System
 from effactor_interpreters.runtime.topics.subscriptions import Subscriptions
 from effactor_interpreters.storage.broadcast import MAX_TEXT
 from effactor_interpreters.storage.errors import StoreFailed
 from effactor_interpreters.storage.postgres.url import PostgresUrl
 from effactor_interpreters.storage.records import record_from
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Coroutine
-
-    from effactor.topics._broker import Listener
-    from effactor.topics._metadata import MessageMetadata
-    from effactor.topics._topic import Key, Subscription, Topic
-    from effactor_interpreters.fibers.context.variables import Carried
-    from effactor_interpreters.runtime.state.system import System
 
 _FULL_TEXT: Final = 100_000  # we add no further message to a text of this many characters
 _MAX_LINE: Final = MAX_TEXT - (1 << 20)  # leaves room for the earlier messages of its text

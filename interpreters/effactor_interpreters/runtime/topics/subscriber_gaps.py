@@ -13,8 +13,6 @@ Rejected: making the publisher wait. One slow subscriber would hold up all other
 hear each other would deadlock, and a publisher in another process cannot be made to wait.
 """
 
-from __future__ import annotations
-
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, final
 
@@ -24,11 +22,11 @@ from effactor_interpreters.runtime.state.cell_extras import instance_of
 from effactor_interpreters.runtime.state.envelope import Question
 from effactor_interpreters.runtime.state.replies import Callback
 from effactor_interpreters.runtime.state.system_messages import BetweenMessages, FailureNotice
+from effactor_interpreters.runtime.turns.current_task import Steps
 
 if TYPE_CHECKING:
     from effactor.topics._broker import Batch
     from effactor_interpreters.runtime.state.cell import Cell
-    from effactor_interpreters.runtime.turns.current_task import Steps
 
 
 @final

@@ -1,21 +1,14 @@
 """`SubscriptionIndex`: finds a topic's subscriptions without scanning all subscriptions."""
 
-from __future__ import annotations
-
 from collections import Counter, OrderedDict
 from itertools import count
-from typing import TYPE_CHECKING, Any, Generic, TypeVar, final
+from typing import Any, final
 
-from effactor.topics._topic import Prefix, Topic
-
-if TYPE_CHECKING:
-    from effactor.topics._topic import Subscription
-
-S = TypeVar("S")
+from effactor.topics._topic import Prefix, Subscription, Topic
 
 
 @final
-class SubscriptionIndex(Generic[S]):
+class SubscriptionIndex[S]:
     """An index of `(subscription, subscriber)` pairs. `S` is the subscriber's type."""
 
     def __init__(self) -> None:

@@ -17,20 +17,15 @@ https://github.com/python/cpython/blob/v3.14.0/Lib/asyncio/tasks.py
 https://github.com/python/cpython/blob/v3.14.8/Lib/asyncio/events.py
 """
 
-from __future__ import annotations
-
 import asyncio
 import asyncio.tasks
 import types
-from collections.abc import Generator
+from collections.abc import Awaitable, Callable, Generator
 from functools import partial
 from inspect import iscoroutinefunction
-from typing import TYPE_CHECKING, Any, Final, ParamSpec, TypeAlias, TypeVar
+from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 from effactor._internal.private_names import PYTHON, Defined, PrivateNames
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
 
 _ASYNCIO: Final = PrivateNames("effactor", PYTHON, Defined("asyncio", "_get_running_loop"))
 _ASYNCIO.check()
@@ -41,10 +36,7 @@ running_loop: Final[Callable[[], asyncio.AbstractEventLoop | None]] = vars(async
 """Like `asyncio.get_running_loop`, but returns None instead of raising, which is faster."""
 
 
-C = TypeVar("C")
-T = TypeVar("T")
-
-Steps: TypeAlias = Generator[Any, Any, T]
+type Steps[T] = Generator[Any, Any, T]
 """A generator-based coroutine: it yields the objects that it waits on, and returns a `T`.
 
 The runtime uses these instead of `async def`, because they are cheaper to resume.
@@ -53,14 +45,13 @@ The runtime uses these instead of `async def`, because they are cheaper to resum
 if TYPE_CHECKING:
     Y_co = TypeVar("Y_co", covariant=True)
     R_co = TypeVar("R_co", covariant=True)
-    P = ParamSpec("P")
 
     class GeneratorCoroutine(Generator[Y_co, Any, R_co], Awaitable[R_co]):
         """The result of a `@coroutine` function. It supports both `yield from` and `await`."""
 
-    def coroutine(
-        function: Callable[P, Generator[Y_co, Any, R_co]],
-    ) -> Callable[P, GeneratorCoroutine[Y_co, R_co]]:
+    def coroutine[**P, Y, R](
+        function: Callable[P, Generator[Y, Any, R]],
+    ) -> Callable[P, GeneratorCoroutine[Y, R]]:
         """A type stub for `types.coroutine`, whose results also type-check as generators."""
         ...
 
@@ -68,7 +59,7 @@ else:
     coroutine = types.coroutine
 
 
-def with_public_class_name(name: str) -> Callable[[type[C]], type[C]]:
+def with_public_class_name[C](name: str) -> Callable[[type[C]], type[C]]:
     """Return a class decorator that renames the class's async methods to `<name>.<method>`.
 
     Python's "never awaited" warning then shows the public class name instead of an internal name.

@@ -23,19 +23,14 @@ Rejected:
 * A small share of time for each task. The total would be unbounded, especially with eager tasks.
 """
 
-from __future__ import annotations
-
-from asyncio import Future
+from asyncio import AbstractEventLoop, Future
+from collections.abc import Callable
 from contextvars import Context
 from threading import get_ident
-from typing import TYPE_CHECKING, Final, final
+from typing import Final, final
 from weakref import ref
 
 from effactor_interpreters.runtime.turns.current_task import current_tasks, running_loop
-
-if TYPE_CHECKING:
-    from asyncio import AbstractEventLoop
-    from collections.abc import Callable
 
 SECONDS: Final = 0.008
 """How many seconds inline asks may take before the event loop must get to run."""

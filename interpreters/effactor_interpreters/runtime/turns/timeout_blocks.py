@@ -19,15 +19,11 @@ Rejected: exempting each handler that has called `cancelling`. One HTTP request 
 detection off for the rest of the handler.
 """
 
-from __future__ import annotations
-
 from asyncio import Timeout
-from typing import TYPE_CHECKING, Any, Final, cast
+from types import FrameType
+from typing import Any, Final, cast
 
 from effactor._internal.private_names import PYTHON, Defined, PrivateNames, Used
-
-if TYPE_CHECKING:
-    from types import FrameType
 
 _USER: Final = "the detection of deadlocks"
 

@@ -21,12 +21,12 @@ Invariants:
   nesting depth. If a handler suspends, it keeps its driver, and the pool gets a replacement.
 """
 
-from __future__ import annotations
-
 import sys
-from asyncio import CancelledError, Future
+from asyncio import AbstractEventLoop, CancelledError, Future
+from collections.abc import Callable, Generator
+from contextvars import Context
 from types import SimpleNamespace
-from typing import TYPE_CHECKING, Any, Final, Generic, Protocol, TypeVar
+from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from effactor._internal.quoting import outlined
 from effactor_interpreters.fibers.outcomes import Marker
@@ -34,15 +34,9 @@ from effactor_interpreters.runtime.turns.current_task import current_tasks
 from effactor_interpreters.runtime.turns.timeout_blocks import any_is_open, with_block_of
 
 if TYPE_CHECKING:
-    from asyncio import AbstractEventLoop
-    from collections.abc import Callable, Generator
-    from contextvars import Context
-
     from effactor_interpreters.fibers.timer_handle import TimerHandle
     from effactor_interpreters.runtime.turns.time_slice import TimeSlice
 
-A = TypeVar("A")
-R = TypeVar("R")
 
 # An actor's scheduling states. They are plain integers for speed: every ask compares them, and
 # looking up an enum member costs more than the comparison.
@@ -67,7 +61,9 @@ _STARTED_COROUTINE: Final = SimpleNamespace(
 """A fake coroutine object that `inspect.getcoroutinestate` reports as started."""
 
 
-def as_task(task: object, loop: AbstractEventLoop, function: Callable[[A], R], argument: A) -> R:
+def as_task[A, R](
+    task: object, loop: AbstractEventLoop, function: Callable[[A], R], argument: A
+) -> R:
     """Call `function(argument)` with *task* installed as asyncio's current task."""
     previous = current_tasks.swap(loop, task)
     try:
@@ -213,10 +209,7 @@ class TurnScheduler(Protocol):
         """Keep an idle driver for later."""
 
 
-S = TypeVar("S", bound=TurnScheduler)
-
-
-class TurnTaker(Generic[S]):
+class TurnTaker[S: TurnScheduler]:
     """An actor's scheduling state. It also acts as the asyncio task of the actor's handlers.
 
     `asyncio.timeout` and `TaskGroup` use only a task's public methods. anyio also reads the private
@@ -475,7 +468,7 @@ class TurnTaker(Generic[S]):
         if was_wait_cancelled or isinstance(error, CancelledError):
             self.on_wait_after_cancel()
 
-    def run_outside_handler(self, function: Callable[[A], object], argument: A) -> None:
+    def run_outside_handler[A](self, function: Callable[[A], object], argument: A) -> None:
         """Call *function* with this actor as the current task, outside of any handler.
 
         Do nothing if the actor has stopped or crashed.

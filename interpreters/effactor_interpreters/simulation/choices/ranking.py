@@ -1,23 +1,18 @@
 """`RankedOptions`: lets a chooser rank each option once, and not anew before each step."""
 
-from __future__ import annotations
-
+from collections.abc import Sequence
 from heapq import heappop, heappush
 from itertools import compress, count, filterfalse
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 from effactor_interpreters.simulation.events.events import (
     Arrival,
     Beginning,
     MessageArrival,
     Return,
+    SimulatedEvent,
 )
 from effactor_interpreters.simulation.events.turns import Turn
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from effactor_interpreters.simulation.events.events import SimulatedEvent
 
 FEW_OPTIONS: Final = 6
 """With at most this many options, it is quicker to rank them again than to keep their ranks."""

@@ -1,19 +1,17 @@
 """`RealServers`: the validated `servers` and `reset` arguments. Tokens never contain them."""
 
-from __future__ import annotations
-
 import inspect
 import re
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
-from typing import Final, Literal, NoReturn, TypeAlias
+from typing import Final, Literal, NoReturn
 from urllib.parse import SplitResult, parse_qsl, unquote, urlsplit
 
 from effactor._internal.arguments import check_callable
 
-ServerKind: TypeAlias = Literal["Postgres", "Redis"]
+type ServerKind = Literal["Postgres", "Redis"]
 
-ServerAddress: TypeAlias = tuple[str, int] | str
+type ServerAddress = tuple[str, int] | str
 """A host and a port, or the path of a Unix socket, as the module `socket` takes them."""
 
 _KINDS: Final[dict[str, ServerKind]] = {

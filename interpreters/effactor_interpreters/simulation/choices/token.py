@@ -13,8 +13,6 @@ Other formats are refused. A later release may add fields before the checksum, w
 ignores.
 """
 
-from __future__ import annotations
-
 import base64
 import re
 import zlib

@@ -18,9 +18,9 @@ Rejected:
   stay outside of the simulation.
 """
 
-from __future__ import annotations
-
+import asyncio
 import sqlite3
+from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Final
@@ -32,15 +32,14 @@ from effactor_interpreters.simulation.drivers.sqlite_locks import expectation, n
 from effactor_interpreters.simulation.sandbox.threads.calls import SimulatedPool
 from effactor_interpreters.simulation.sandbox.threads.handover import BorrowedThread
 from effactor_interpreters.simulation.sandbox.threads.scheduler import current_threads
-from effactor_interpreters.simulation.servers.connections import current_connections
+from effactor_interpreters.simulation.servers.connections import (
+    OpenConnections,
+    current_connections,
+)
 from effactor_interpreters.simulation.servers.requests import DatabaseRequest, RequestRole
 
 if TYPE_CHECKING:
-    import asyncio
-    from collections.abc import Callable
-
     from effactor_interpreters.simulation.internals.patches import Patches
-    from effactor_interpreters.simulation.servers.connections import OpenConnections
 
 _AIOSQLITE: Final = PrivateNames(
     "the simulator",

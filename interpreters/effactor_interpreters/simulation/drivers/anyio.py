@@ -9,17 +9,17 @@ when anyio offers a public way to replace its pool:
 https://github.com/agronholm/anyio/blob/4.17.0/src/anyio/_backends/_asyncio.py
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from effactor._internal.private_names import Defined, PrivateNames
-from effactor_interpreters.simulation.servers.connections import current_connections
+from effactor_interpreters.simulation.servers.connections import (
+    OpenConnections,
+    current_connections,
+)
 
 if TYPE_CHECKING:
     from effactor_interpreters.simulation.drivers.pools import Foreign
     from effactor_interpreters.simulation.internals.patches import Patches
-    from effactor_interpreters.simulation.servers.connections import OpenConnections
 
 _ANYIO: Final = PrivateNames(
     "the simulator",

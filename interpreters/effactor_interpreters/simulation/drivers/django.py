@@ -12,23 +12,24 @@ https://github.com/django/django/blob/5.2.20/django/db/backends/postgresql/base.
 https://github.com/django/asgiref/blob/3.14.0/asgiref/sync.py
 """
 
-from __future__ import annotations
-
 import os
 import sys
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from effactor._internal.private_names import Defined, PrivateNames, Used
-from effactor_interpreters.simulation.drivers.pools import PerRun, close_after_run, is_in_reset
+from effactor_interpreters.simulation.drivers.pools import (
+    Foreign,
+    PerRun,
+    close_after_run,
+    is_in_reset,
+)
+from effactor_interpreters.simulation.internals.patches import Patches
 from effactor_interpreters.simulation.sandbox.escapes import escape
-from effactor_interpreters.simulation.sandbox.loop import current_loop
-from effactor_interpreters.simulation.servers.connections import current_connections
-
-if TYPE_CHECKING:
-    from effactor_interpreters.simulation.drivers.pools import Foreign
-    from effactor_interpreters.simulation.internals.patches import Patches
-    from effactor_interpreters.simulation.sandbox.loop import SimulatedLoop
-    from effactor_interpreters.simulation.servers.connections import OpenConnections
+from effactor_interpreters.simulation.sandbox.loop import SimulatedLoop, current_loop
+from effactor_interpreters.simulation.servers.connections import (
+    OpenConnections,
+    current_connections,
+)
 
 CONNECTIONS: Final = PrivateNames(
     "the simulator", "django", Used("django.utils.connection:BaseConnectionHandler", "_connections")

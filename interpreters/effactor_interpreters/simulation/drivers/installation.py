@@ -1,11 +1,10 @@
 """Patch each database driver once per series of simulated runs, as soon as it is imported."""
 
-from __future__ import annotations
-
 import sys
+from collections.abc import Callable
 from functools import partial
 from types import ModuleType
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from effactor_interpreters.simulation.drivers import (
     aiosqlite,
@@ -19,11 +18,7 @@ from effactor_interpreters.simulation.drivers import (
     time_travel,
     uvicorn,
 )
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor_interpreters.simulation.internals.patches import Patches
+from effactor_interpreters.simulation.internals.patches import Patches
 
 _INSTALLERS: Final[dict[str, Callable[[Patches, ModuleType], None]]] = {
     "aiosqlite": aiosqlite.install,

@@ -21,45 +21,47 @@ https://github.com/psycopg/psycopg/blob/3.3.11/psycopg/psycopg/waiting.py
 https://github.com/psycopg/psycopg/blob/3.3.11/psycopg/psycopg/errors.py
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import select
 import socket
 import sys
 import tempfile
+from collections.abc import Generator
 from contextlib import closing, suppress
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final, TypeAlias
+from typing import TYPE_CHECKING, Any, Final
 
 from effactor._internal.private_names import Defined, PrivateNames
 from effactor_interpreters.simulation.choices.servers import (
     TLS_MODES,
     WITHOUT_TLS,
+    ServerAddress,
     postgres_address,
 )
-from effactor_interpreters.simulation.drivers.pools import close_after_run, silence_after_run
+from effactor_interpreters.simulation.drivers.pools import (
+    Foreign,
+    close_after_run,
+    silence_after_run,
+)
 from effactor_interpreters.simulation.internals.current import moved_to
 from effactor_interpreters.simulation.sandbox.escapes import escape
-from effactor_interpreters.simulation.servers.connections import current_connections
+from effactor_interpreters.simulation.servers.connections import (
+    OpenConnections,
+    current_connections,
+)
 from effactor_interpreters.simulation.servers.postgres_messages import cancel_request
 
 if TYPE_CHECKING:
-    from collections.abc import Generator
-
-    from effactor_interpreters.simulation.choices.servers import ServerAddress
-    from effactor_interpreters.simulation.drivers.pools import Foreign
     from effactor_interpreters.simulation.internals.patches import Patches
-    from effactor_interpreters.simulation.servers.connections import OpenConnections
 
 _PSYCOPG: Final = PrivateNames(
     "the simulator", "psycopg", Defined("psycopg.errors", "_WaitTimeout")
 )
 
 
-_Operation: TypeAlias = "Generator[Any, int | None, object]"
+type _Operation = Generator[Any, int | None, object]
 """One of psycopg's I/O generators. It yields the socket events that it needs, and is sent the
 events that are ready.
 """

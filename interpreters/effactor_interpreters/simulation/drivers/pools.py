@@ -14,25 +14,24 @@ Invariants:
 Rejected: finding the pools with the garbage collector before each run takes longer than the run.
 """
 
-from __future__ import annotations
-
 import logging
+from collections.abc import Awaitable, Callable
 from contextvars import ContextVar
 from dataclasses import dataclass
 from types import MemberDescriptorType
-from typing import TYPE_CHECKING, Any, Final, TypeAlias
+from typing import TYPE_CHECKING, Any, Final
 from weakref import ref
 
-from effactor_interpreters.simulation.servers.connections import current_connections
+from effactor_interpreters.simulation.servers.connections import (
+    OpenConnections,
+    current_connections,
+)
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
-
     from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.simulation.internals.patches import Patches
-    from effactor_interpreters.simulation.servers.connections import OpenConnections
 
-Foreign: TypeAlias = Any
+type Foreign = Any
 """An object from a database driver. It is untyped, because effactor does not depend on the drivers,
 and uses their private attributes.
 """

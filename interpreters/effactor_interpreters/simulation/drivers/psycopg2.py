@@ -18,9 +18,8 @@ https://github.com/psycopg/psycopg2/blob/2.9.13/lib/__init__.py
 https://github.com/psycopg/psycopg2/blob/2.9.13/lib/pool.py
 """
 
-from __future__ import annotations
-
 import sys
+from collections.abc import Callable, Generator
 from contextlib import suppress
 from functools import partial
 from importlib import import_module
@@ -29,19 +28,18 @@ from weakref import WeakSet
 
 from effactor._internal.private_names import Defined, PrivateNames, Used
 from effactor_interpreters.simulation.drivers import libpq
-from effactor_interpreters.simulation.drivers.pools import PerRun
+from effactor_interpreters.simulation.drivers.pools import Foreign, PerRun
 from effactor_interpreters.simulation.internals.current import moved_to
 from effactor_interpreters.simulation.sandbox.escapes import escape
 from effactor_interpreters.simulation.sandbox.threads.calls import ThreadWait
 from effactor_interpreters.simulation.sandbox.threads.scheduler import current_threads
-from effactor_interpreters.simulation.servers.connections import current_connections
+from effactor_interpreters.simulation.servers.connections import (
+    OpenConnections,
+    current_connections,
+)
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Generator
-
-    from effactor_interpreters.simulation.drivers.pools import Foreign
     from effactor_interpreters.simulation.internals.patches import Patches
-    from effactor_interpreters.simulation.servers.connections import OpenConnections
 
 _CONNECT: Final = PrivateNames("the simulator", "psycopg2", Defined("psycopg2", "_connect"))
 _POOLS: Final = PrivateNames(

@@ -5,18 +5,15 @@ call that connects and the calls that send are refused, because a connection may
 before the simulation.
 """
 
-from __future__ import annotations
-
 from functools import partial
 from operator import attrgetter
+from types import ModuleType
 from typing import TYPE_CHECKING, Final, NoReturn
 
 from effactor_interpreters.simulation.sandbox.escapes import escape
 from effactor_interpreters.simulation.servers.connections import current_connections
 
 if TYPE_CHECKING:
-    from types import ModuleType
-
     from effactor_interpreters.simulation.internals.patches import Patches
 
 REACHING_CALLS: Final[dict[str, tuple[str, ...]]] = {

@@ -15,8 +15,6 @@ https://github.com/redis/redis-py/blob/v8.2.1/redis/connection.py
 https://github.com/redis/redis-py/blob/v8.2.1/redis/asyncio/connection.py
 """
 
-from __future__ import annotations
-
 import asyncio
 import sys
 from inspect import getclosurevars, isfunction

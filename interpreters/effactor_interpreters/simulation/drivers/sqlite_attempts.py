@@ -6,19 +6,17 @@ install a busy handler:
 https://www.sqlite.org/c3ref/busy_handler.html
 """
 
-from __future__ import annotations
-
 import sqlite3
 from collections.abc import Callable, Generator
 from contextlib import closing
 from functools import partial
 from time import perf_counter
-from typing import Final, TypeAlias
+from typing import Final
 
 from effactor._internal.context_managers import contextmanager
 from effactor_interpreters.simulation.sandbox.escapes import escape
 
-Statement: TypeAlias = Callable[[], object]
+type Statement = Callable[[], object]
 
 _REAL_EXECUTE: Final = sqlite3.Cursor.execute
 

@@ -12,23 +12,18 @@ https://github.com/spulec/freezegun/blob/1.5.5/freezegun/api.py
 https://github.com/adamchainz/time-machine/blob/3.6.0/src/time_machine/__init__.py
 """
 
-from __future__ import annotations
-
 import datetime as dt
 import time
 from functools import partial
-from typing import TYPE_CHECKING, Final, NoReturn
+from types import ModuleType
+from typing import Final, NoReturn
 
 from effactor._internal.private_names import Defined, PrivateNames
 from effactor_interpreters.fibers.synchronous import SECOND
+from effactor_interpreters.simulation.internals.patches import Patches
 from effactor_interpreters.simulation.sandbox.escapes import escape
 from effactor_interpreters.simulation.sandbox.guard import current_campaign, outside_simulation
 from effactor_interpreters.simulation.world.actor_clocks import Clocks, current_clocks
-
-if TYPE_CHECKING:
-    from types import ModuleType
-
-    from effactor_interpreters.simulation.internals.patches import Patches
 
 _FREEZERS: Final = ("FrozenDateTimeFactory", "StepTickTimeFactory", "TickingDateTimeFactory")
 _FREEZEGUN: Final = PrivateNames(

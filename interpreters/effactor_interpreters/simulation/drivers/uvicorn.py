@@ -7,8 +7,6 @@ polls:
 https://github.com/Kludex/uvicorn/blob/0.58.0/uvicorn/server.py
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from email.utils import formatdate

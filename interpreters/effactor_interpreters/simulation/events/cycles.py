@@ -11,11 +11,11 @@ An actor with several concurrent handlers is deadlocked only if all of these han
 for it. So each of its other handlers is in a cycle of its own, and may be the last to wait.
 """
 
-from __future__ import annotations
-
+from collections.abc import Callable
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, NamedTuple, cast
+from typing import NamedTuple, cast
 
+from effactor.actors._errors import Deadlock
 from effactor_interpreters.fibers.diagnosis.endless_waits import EndlessWait, deadlock_of, waits_of
 from effactor_interpreters.runtime.asking.deadlocks import (
     Asked,
@@ -24,13 +24,7 @@ from effactor_interpreters.runtime.asking.deadlocks import (
     wait_between,
 )
 from effactor_interpreters.runtime.state.cell import Cell
-from effactor_interpreters.runtime.state.replies import ROOM_OF
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor.actors._errors import Deadlock
-    from effactor_interpreters.runtime.state.replies import Reply, WaitEdge
+from effactor_interpreters.runtime.state.replies import ROOM_OF, Reply, WaitEdge
 
 
 @dataclass(eq=False)

@@ -5,8 +5,6 @@ line, the line says that after a semicolon. A test checks this, and that no othe
 line of its own. A line with `{fields}` is completed with `str.format`.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from effactor_interpreters.runtime.turns.run_queue import TELL_THRESHOLD

@@ -6,8 +6,6 @@ compressed data, so a short run of them counts only if it looks like a word. Sho
 compressed messages pass even that test, so we recognize them by their checksum.
 """
 
-from __future__ import annotations
-
 import re
 import zlib
 from typing import Final

@@ -4,19 +4,14 @@ A packet's arrival is the work of the receiver's kernel, so a pause of the recei
 it. A partition holds a packet of TCP, and loses a datagram.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass, field
 from enum import Enum
-from typing import TYPE_CHECKING, Final, NamedTuple, cast, override
+from typing import Final, NamedTuple, cast, override
 
 from effactor_interpreters.fibers.diagnosis.phrases import Phrase, phrase
-from effactor_interpreters.simulation.events.events import mention
+from effactor_interpreters.simulation.events.events import SimulatedEvent, mention
 from effactor_interpreters.simulation.events.packet_words import readable_words
-
-if TYPE_CHECKING:
-    from effactor_interpreters.simulation.events.events import SimulatedEvent
 
 SHOWN_BYTES: Final = 200
 """How many bytes of a packet we keep for reports."""

@@ -1,7 +1,6 @@
 """`Quiescence`: call a function when a simulated actor system has nothing left to do."""
 
-from __future__ import annotations
-
+from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING
@@ -9,8 +8,6 @@ from typing import TYPE_CHECKING
 from effactor_interpreters.runtime.state.cell import is_busy
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
     from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.simulation.events.in_flight import EventsInFlight
     from effactor_interpreters.simulation.events.turns import Turns

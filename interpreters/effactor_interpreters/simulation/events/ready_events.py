@@ -15,25 +15,21 @@ Invariant: after `update`, `events` is what a walk over all pending events would
 notice would lose orders in silence, so `test_ready_events.py` compares the two at every step.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left, insort
+from collections.abc import Callable, Container
 from operator import attrgetter
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
+from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.system_messages import DeathNotice, SystemMessage
 from effactor_interpreters.simulation.events.events import (
+    LineKey,
     MessageArrival,
     ReplyProxy,
     Return,
+    SimulatedEvent,
     TakingFromInbox,
 )
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Container
-
-    from effactor_interpreters.runtime.state.cell import Cell
-    from effactor_interpreters.simulation.events.events import LineKey, SimulatedEvent
 
 DEFAULT_ORDER: Final = attrgetter("order")
 

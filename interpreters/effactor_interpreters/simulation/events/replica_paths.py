@@ -5,17 +5,14 @@ refer to those paths, so the replica is only an annotation: a `ReplicaPath` equa
 Reports add the replica's name, as in "wallet/ada on b", if the run has several replicas.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, final
 
 from effactor._internal.annotated_text import AnnotatedText, plain_text
-from effactor.traces._record import on_replica
+from effactor.traces._record import TraceRecord, on_replica
 from effactor_interpreters.runtime.state.parts import Part
 
 if TYPE_CHECKING:
-    from effactor.traces._record import TraceRecord
     from effactor_interpreters.runtime.state.system import System
 
 

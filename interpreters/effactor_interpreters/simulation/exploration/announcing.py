@@ -10,8 +10,7 @@ Rejected: a line that overwrites itself. It would fight with the progress bars o
 command, and a log of CI would not show it.
 """
 
-from __future__ import annotations
-
+from collections.abc import Generator
 from time import perf_counter
 from typing import TYPE_CHECKING, Any, Final
 
@@ -24,8 +23,6 @@ from effactor_interpreters.simulation.exploration.interruption import SearchInte
 from effactor_interpreters.simulation.scenario.arguments import scenario_name
 
 if TYPE_CHECKING:
-    from collections.abc import Generator
-
     from effactor_interpreters.simulation.exploration.trials import Trials
     from effactor_interpreters.simulation.scenario.run import SimulatedRun
 

@@ -6,13 +6,12 @@ that is not virtual. The two runs are compared step by step, because the first d
 to its cause; digests alone would not show it.
 """
 
-from __future__ import annotations
-
 import re
 import time
 from collections import Counter
+from collections.abc import Callable, Sequence
 from itertools import zip_longest
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 from effactor._internal.canonical import canonical
 from effactor.programs._names import format_value
@@ -24,10 +23,6 @@ from effactor_interpreters.simulation.scenario.run import (
     repeatable_trace,
 )
 from effactor_interpreters.simulation.servers.connections import LEFTOVER_STATE
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-
 
 # How many records of two traces we compare to see whether they have the same events in a different
 # order.

@@ -13,25 +13,21 @@ Rejected: `multiprocessing.Process`. Its children outlive a killed parent, and t
 pool cannot start any.
 """
 
-from __future__ import annotations
-
 import _thread
 import os
 import pickle
 import signal
 import sys
 import traceback
+from collections.abc import Iterator
 from contextlib import ExitStack
 
 # Bind these functions now, because a test may have mocked them when we need to end a process.
 from os import _exit, read
-from typing import TYPE_CHECKING, BinaryIO, NamedTuple, NoReturn
+from typing import BinaryIO, NamedTuple, NoReturn
 
 from effactor_interpreters.hosts.exit_status import describe_exit
 from effactor_interpreters.simulation.internals.forking import ForkedChild, isolate_child
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
 
 
 class _Crash(NamedTuple):

@@ -18,18 +18,18 @@ Rejected: one strategy that proposes for all processes. It learns from each run 
 the next, so the processes would wait for each other.
 """
 
-from __future__ import annotations
-
 import os
 import warnings
+from collections.abc import Callable, Iterator
 from contextlib import ExitStack
 from itertools import cycle
-from typing import TYPE_CHECKING, Final, NamedTuple, override
+from typing import Final, NamedTuple, override
 
 from effactor._internal.annotated_text import plain_text
 from effactor._internal.quoting import quoted
 from effactor.programs._names import format_value
 from effactor_interpreters.current_test import UnusedFake
+from effactor_interpreters.simulation.choices.conditions import Conditions
 from effactor_interpreters.simulation.choices.script import FollowingChoices
 from effactor_interpreters.simulation.errors import EscapedEffect, NonDeterminism
 from effactor_interpreters.simulation.exploration.helper_process import HelperProcess
@@ -37,16 +37,11 @@ from effactor_interpreters.simulation.exploration.search_loop import (
     FailedRun,
     RunStatistics,
     ScheduleRunner,
+    SearchOutcome,
 )
+from effactor_interpreters.simulation.exploration.trials import Trials
 from effactor_interpreters.simulation.scenario.arguments import check_count
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-
-    from effactor_interpreters.simulation.choices.conditions import Conditions
-    from effactor_interpreters.simulation.exploration.search_loop import SearchOutcome
-    from effactor_interpreters.simulation.exploration.trials import Trials
-    from effactor_interpreters.simulation.strategies.strategy import Strategy
+from effactor_interpreters.simulation.strategies.strategy import Strategy
 
 MAX_PROCESSES: Final = 256
 """A larger number is probably meant for `schedules`, and would exhaust the machine."""

@@ -12,24 +12,23 @@ Invariants:
 * All reruns spend one budget, of which simplifying leaves a part for finding the cause.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 from effactor.programs._errors import Livelock
 from effactor_interpreters.simulation.exploration.audit import contradiction
 from effactor_interpreters.simulation.exploration.interruption import SearchInterrupted
 from effactor_interpreters.simulation.exploration.search_loop import SearchOutcome, search
-from effactor_interpreters.simulation.exploration.trials import MIN_RERUNS_FOR_CAUSE
+from effactor_interpreters.simulation.exploration.trials import (
+    MIN_RERUNS_FOR_CAUSE,
+    ReducedRun,
+    Trials,
+)
+from effactor_interpreters.simulation.scenario.run import SimulatedRun
 from effactor_interpreters.simulation.shrinking.budget import BudgetSpent
 from effactor_interpreters.simulation.shrinking.causes import NO_CONTRAST
 from effactor_interpreters.simulation.shrinking.shrink import same_finding
-
-if TYPE_CHECKING:
-    from effactor_interpreters.simulation.exploration.trials import ReducedRun, Trials
-    from effactor_interpreters.simulation.scenario.run import SimulatedRun
 
 _RETRY_SCHEDULES: Final = 200
 """How many schedules we try in order to reproduce a failure under stricter conditions, such as

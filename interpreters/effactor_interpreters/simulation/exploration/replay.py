@@ -7,14 +7,11 @@ could not be applied.
 Rejected: searching for the most similar positions. A new exploration finds the failure too.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Coroutine, Sequence
 from dataclasses import replace
 from typing import Any, Literal, overload
 
 from effactor._internal.arguments import check_choice
-from effactor._internal.typevars import A
 from effactor.programs._errors import Livelock
 from effactor.programs._names import format_value
 from effactor.programs._program import Program
@@ -45,7 +42,7 @@ from effactor_interpreters.simulation.scenario.simulation import Simulation
 
 
 @overload
-def replay(
+def replay[A](
     scenario: Program[A, Any] | Callable[[Simulation], Coroutine[Any, Any, A]],
     token: str,
     *,
@@ -55,7 +52,7 @@ def replay(
     reset: Callable[[], object] | None = None,
 ) -> SimulatedRun[A]: ...
 @overload
-def replay(
+def replay[A](
     scenario: Callable[[], Coroutine[Any, Any, A]],
     token: str,
     *,
@@ -65,7 +62,7 @@ def replay(
     reset: Callable[[], object] | None = None,
 ) -> SimulatedRun[A]: ...
 @overload
-def replay(
+def replay[A](
     scenario: Callable[[Simulation], A],
     token: str,
     *,
@@ -75,7 +72,7 @@ def replay(
     reset: Callable[[], object] | None = None,
 ) -> SimulatedRun[A]: ...
 @overload
-def replay(
+def replay[A](
     scenario: Callable[[], A],
     token: str,
     *,

@@ -1,28 +1,24 @@
 """Run a schedule again, to note the source lines and effects of its steps, or its real clocks."""
 
-from __future__ import annotations
-
 import sys
 from contextlib import suppress
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 from effactor.programs._errors import Livelock
 from effactor_interpreters.simulation.choices.script import Chooser, ScriptChooser
+from effactor_interpreters.simulation.choices.servers import RealServers
 from effactor_interpreters.simulation.choices.token import decode
 from effactor_interpreters.simulation.errors import EscapedEffect, NonDeterminism
 from effactor_interpreters.simulation.exploration.interruption import SearchInterrupted
 from effactor_interpreters.simulation.exploration.trials import without_gc
+from effactor_interpreters.simulation.reports.facts import RacingWorkflows
 from effactor_interpreters.simulation.reports.observed_steps import ObservedRun
 from effactor_interpreters.simulation.reports.observer import Focus, StepObserver
 from effactor_interpreters.simulation.sandbox.guard import guarded
 from effactor_interpreters.simulation.scenario.real_clock import ClockCalls
 from effactor_interpreters.simulation.scenario.run import Setup, SimulatedRun
 from effactor_interpreters.simulation.workflows.steering import Tracking
-
-if TYPE_CHECKING:
-    from effactor_interpreters.simulation.choices.servers import RealServers
-    from effactor_interpreters.simulation.reports.facts import RacingWorkflows
 
 _LONGEST_FULL_TRACE: Final = 5_000
 _TRACED_STEPS_OF_LONG_RUN: Final = 200

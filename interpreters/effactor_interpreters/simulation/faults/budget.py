@@ -1,7 +1,6 @@
 """`FaultBudget`: which faults a run may still choose."""
 
-from __future__ import annotations
-
+from collections.abc import Generator, Sequence
 from typing import TYPE_CHECKING
 
 from effactor._internal.context_managers import contextmanager
@@ -15,15 +14,14 @@ from effactor_interpreters.simulation.faults.actions import (
     REPLICA_FAULTS,
 )
 from effactor_interpreters.simulation.faults.events import (
+    FaultHistory,
+    FaultState,
     NetworkPartition,
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Generator, Sequence
-
     from effactor_interpreters.simulation.choices.conditions import Conditions
     from effactor_interpreters.simulation.faults.crashes import Crashes
-    from effactor_interpreters.simulation.faults.events import FaultHistory, FaultState
     from effactor_interpreters.simulation.faults.replicas import Replicas
 
 

@@ -28,12 +28,12 @@ https://github.com/python/cpython/blob/v3.14.8/Lib/asyncio/tasks.py
 https://github.com/python/cpython/blob/v3.14.8/Lib/asyncio/unix_events.py
 """
 
-from __future__ import annotations
-
 import asyncio
 import sys
 from asyncio import Future, Task
 from asyncio.selector_events import BaseSelectorEventLoop
+from collections.abc import Callable, Iterable
+from contextvars import Context
 from functools import cache, partial
 from pkgutil import resolve_name
 from types import CoroutineType, FrameType
@@ -45,8 +45,6 @@ from effactor_interpreters.runtime.turns.current_task import current_tasks, supp
 from effactor_interpreters.simulation.internals.current import is_simulated, moved_to
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
-    from contextvars import Context
     from selectors import BaseSelector
     from socket import socket
 

@@ -12,8 +12,6 @@ So we also set the threshold to zero, which has the same effect:
 https://docs.python.org/3/library/gc.html#gc.set_threshold
 """
 
-from __future__ import annotations
-
 import gc
 
 

@@ -7,17 +7,11 @@ component's class.
 Rejected: context variables. The replaced functions must be fast for code outside of simulations.
 """
 
-from __future__ import annotations
-
 import threading
-from typing import TYPE_CHECKING, Final, Generic, TypeVar
+from collections.abc import Callable, Generator
+from typing import Final
 
 from effactor._internal.context_managers import contextmanager
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Generator
-
-T = TypeVar("T")
 
 _NO_THREAD: Final = 0
 
@@ -25,7 +19,7 @@ _NO_THREAD: Final = 0
 _owner: Final[list[int]] = [_NO_THREAD]
 
 
-class Current(Generic[T]):
+class Current[T]:
     """Global access to one component of the running simulation, such as its clocks.
 
     This is a stack, because simulations can be nested.

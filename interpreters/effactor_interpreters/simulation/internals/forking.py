@@ -1,21 +1,17 @@
 """Fork a child, cut it off from the sockets, files and objects of its parent, and end it."""
 
-from __future__ import annotations
-
 import gc
 import os
 import signal
 import stat
 import sys
 import warnings
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 
 # Bind these functions now, because a test may have mocked them when we need to end a process.
 from os import _exit, kill, waitpid
-from typing import TYPE_CHECKING, Final
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
+from typing import Final
 
 _FILES: Final = frozenset((stat.S_IFREG, stat.S_IFDIR, stat.S_IFCHR))
 

@@ -28,22 +28,17 @@ Rejected:
   asking `gc.get_objects` for the functions, which misses them after `gc.freeze`.
 """
 
-from __future__ import annotations
-
 import dis
+from collections.abc import Callable, Iterable, Iterator
 from gc import get_referents, is_tracked
 from itertools import chain, count
 from traceback import walk_tb
-from types import BuiltinFunctionType, CodeType, FunctionType, ModuleType
-from typing import TYPE_CHECKING, Any, Final, Self, override
+from types import BuiltinFunctionType, CodeType, FrameType, FunctionType, ModuleType
+from typing import Any, Final, Self, override
 
 from effactor._internal.lazy_imports import lazy_target
 from effactor._internal.quoting import class_of
 from effactor_interpreters.fibers.diagnosis.user_code import is_stdlib_or_effactor, is_user_file
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Iterator
-    from types import FrameType
 
 _ASYNC_PACKAGES: Final = frozenset(("asyncio", "_asyncio", "anyio"))
 

@@ -3,8 +3,6 @@
 `world.ownership` has the rules. This class is here because each of those things refers to it.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 

@@ -9,18 +9,14 @@ So we end the innermost coroutine first, and its caller only after it has really
 in a cleanup raises `GeneratorExit` again.
 """
 
-from __future__ import annotations
-
 import sys
 import warnings
+from collections.abc import Generator, Iterator
 from gc import get_referents
 from types import AsyncGeneratorType, CoroutineType, GeneratorType
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 from effactor._internal.context_managers import contextmanager
-
-if TYPE_CHECKING:
-    from collections.abc import Generator, Iterator
 
 _AWAITS_IN_CLEANUP: Final = 1_000
 """How often a coroutine may await while it ends. It may catch `GeneratorExit` for ever."""

@@ -5,22 +5,17 @@ look up its value in the frame without running any user code. That lets us see t
 the same object, even if they have different names for it.
 """
 
-from __future__ import annotations
-
 import ast
 import dis
 import linecache
 from collections import Counter, OrderedDict, defaultdict, deque
+from collections.abc import Iterator, Mapping
 from functools import cache
 from inspect import getattr_static
 from types import CodeType, FrameType, MemberDescriptorType
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias, cast
+from typing import Any, Final, NamedTuple, cast
 
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
-
-
-Scopes: TypeAlias = "Mapping[tuple[CodeType, str], CodeType]"
+type Scopes = Mapping[tuple[CodeType, str], CodeType]
 """Maps a function and one of its closure variables to the function that defines the variable."""
 
 _KEYED: Final = (dict, defaultdict, OrderedDict, Counter, set)

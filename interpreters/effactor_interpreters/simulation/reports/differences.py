@@ -11,20 +11,17 @@ among the events of other routes. An event differs in two cases:
 Invariant: the differences only choose what a diagram draws. No sentence of a report rests on them.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
+from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from effactor.programs._names import brief
+from effactor.traces._record import TraceRecord
 from effactor_interpreters.fibers.timer_labels import TimeoutLabel
 from effactor_interpreters.simulation.reports.legend import FULL_WIDTH
 from effactor_interpreters.simulation.reports.nodes import as_arrow, routine_records
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
-
-    from effactor.traces._record import TraceRecord
     from effactor_interpreters.simulation.scenario.recording import RecordedChoices
 
 _MESSAGES: Final = frozenset(("ask", "tell", "reply", "failure", "stop"))

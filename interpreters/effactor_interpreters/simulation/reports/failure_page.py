@@ -1,11 +1,10 @@
 """Render a failure as HTML: its error, its cause, and the failing run beside a passing run."""
 
-from __future__ import annotations
-
+from collections.abc import Callable, Container, Iterator, Sequence
 from dataclasses import replace
 from itertools import islice
 from platform import python_version
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from effactor._internal.quoting import one_line, text_for_report, without_addresses
 from effactor.programs._signals import with_named_inboxes
@@ -18,11 +17,16 @@ from effactor.traces._sequence import (
     duration,
     runs_html,
 )
+from effactor.traces._steps import DiagramStep, KeyedSteps, StepKey
 from effactor.traces._tree import to_text
 from effactor_interpreters.simulation.errors import Violation
 from effactor_interpreters.simulation.reports import explain
 from effactor_interpreters.simulation.reports.diagram import with_readable_names
-from effactor_interpreters.simulation.reports.facts import with_annotations
+from effactor_interpreters.simulation.reports.facts import (
+    FailureFacts,
+    WindowEdge,
+    with_annotations,
+)
 from effactor_interpreters.simulation.reports.observed_steps import (
     ObservedRun,
     ProcessDeath,
@@ -38,12 +42,6 @@ from effactor_interpreters.simulation.reports.story import (
 )
 from effactor_interpreters.simulation.reports.ticks import FoldedTicks
 from effactor_interpreters.simulation.sandbox.call_sites import raising_line
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Container, Iterator, Sequence
-
-    from effactor.traces._steps import DiagramStep, KeyedSteps, StepKey
-    from effactor_interpreters.simulation.reports.facts import FailureFacts, WindowEdge
 
 _MAX_TITLE_LENGTH: Final = 100  # the maximum length of the page title
 _MAX_ERROR_LENGTH: Final = 4_000  # the maximum length of the error message on the page

@@ -7,17 +7,13 @@ Rejected: `copy.deepcopy`. An argument may refer to a connection or to a whole a
 object without `__eq__` would no longer equal the original.
 """
 
-from __future__ import annotations
-
 from collections import Counter, OrderedDict, defaultdict, deque
+from collections.abc import Iterable
 from contextlib import suppress
 from copy import copy
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 from effactor._internal.quoting import class_of, repr_fields
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
 
 _LEVELS: Final = 5  # a report shows no deeper values
 _MAPPINGS: Final = (dict, defaultdict, OrderedDict, Counter)

@@ -8,8 +8,6 @@ Invariants:
 Rejected: wider columns, because some name is always longer.
 """
 
-from __future__ import annotations
-
 from itertools import count
 from textwrap import wrap
 from typing import Final, final

@@ -1,18 +1,14 @@
 """Draw the records of a failure for Mermaid, with a legend of the texts that are too long."""
 
-from __future__ import annotations
-
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from effactor.programs._names import format_value
 from effactor.traces._formats import ARROWS, escaped, label, to_mermaid
 from effactor.traces._record import TraceRecord, describe_record
 from effactor_interpreters.simulation.reports.legend import FULL_WIDTH, Legend
 from effactor_interpreters.simulation.world.signal_log import Receipt, Words
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
 
 _WIDTH: Final = 60  # `to_mermaid` cuts longer texts
 _LEGEND_LINES: Final = 40

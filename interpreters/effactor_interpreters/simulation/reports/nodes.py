@@ -7,19 +7,16 @@ Most events of a node only carry a packet from its socket to the code that handl
 leave those out, unless the report points to one of them.
 """
 
-from __future__ import annotations
-
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from itertools import pairwise
 from typing import TYPE_CHECKING
 
+from effactor.traces._record import TraceRecord
 from effactor_interpreters.simulation.events.packets import News, Packet, PacketLabel, transfer_of
 from effactor_interpreters.simulation.servers.requests import DatabaseRequest, RequestOutcome
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
-
-    from effactor.traces._record import TraceRecord
     from effactor_interpreters.simulation.reports.ticks import Heartbeat
     from effactor_interpreters.simulation.scenario.recording import RecordedChoices
 

@@ -4,15 +4,14 @@ A step is a message, an access to a variable that tasks share, or a database sta
 messages, signals and dead letters become steps too, although they are not events in the trace.
 """
 
-from __future__ import annotations
-
 from collections import deque
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from collections.abc import Collection, Hashable, Mapping, Sequence
+from typing import Any, Final, NamedTuple
 
 from effactor._internal.annotated_text import plain_text
 from effactor.actors._addresses import INBOX_SCHEME
 from effactor.actors._errors import Deadlock
-from effactor.traces._record import on_replica
+from effactor.traces._record import TraceRecord, on_replica
 from effactor.traces._snapshot import changes_between, snapshot_of, snapshot_of_text
 from effactor.traces._steps import (
     DiagramStep,
@@ -42,15 +41,10 @@ from effactor_interpreters.simulation.reports.observer import (
 from effactor_interpreters.simulation.reports.readable_names import render
 from effactor_interpreters.simulation.reports.statement_order import is_noise, noise_in
 from effactor_interpreters.simulation.reports.ticks import heartbeats_of
+from effactor_interpreters.simulation.scenario.run import SimulatedRun
 from effactor_interpreters.simulation.servers.requests import DatabaseRequest, RequestOutcome
 from effactor_interpreters.simulation.world.participants import DurableRunName
 from effactor_interpreters.simulation.world.signal_log import Receipt, Unhandled
-
-if TYPE_CHECKING:
-    from collections.abc import Collection, Hashable, Mapping, Sequence
-
-    from effactor.traces._record import TraceRecord
-    from effactor_interpreters.simulation.scenario.run import SimulatedRun
 
 VARIABLES: Final = "shared variables"
 _LOCKS: Final = "locks"

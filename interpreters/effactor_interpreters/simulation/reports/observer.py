@@ -9,8 +9,6 @@ Invariants:
 * The user's objects are not kept beyond the run, because a report can live until a later test.
 """
 
-from __future__ import annotations
-
 import ast
 import asyncio
 import re
@@ -18,11 +16,12 @@ import sys
 import threading
 import traceback
 from collections import Counter, defaultdict
+from collections.abc import Generator, Iterator
 from contextlib import suppress
 from dataclasses import dataclass, field
 from inspect import CO_ASYNC_GENERATOR, CO_COROUTINE, CO_GENERATOR, getattr_static
 from types import CodeType, FrameType
-from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, Self
+from typing import Any, Final, Literal, NamedTuple, Self
 
 from effactor import actors, programs
 from effactor._internal.context_managers import contextmanager
@@ -38,9 +37,11 @@ from effactor.traces._snapshot import (
     snapshot_of_fields,
     snapshot_of_text,
 )
+from effactor.traces._steps import SourceLine
 from effactor_interpreters.fibers.diagnosis.source_lines import frames_of, line_of
 from effactor_interpreters.fibers.diagnosis.user_code import is_user_file
 from effactor_interpreters.fibers.parallel import branch_in
+from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.simulation.events.events import Firing, MessageArrival, TakingFromInbox
 from effactor_interpreters.simulation.events.replica_paths import unique_path
 from effactor_interpreters.simulation.internals.unwinding import dropping_quietly
@@ -51,7 +52,7 @@ from effactor_interpreters.simulation.reports.statement_lines import (
     statement_line,
 )
 from effactor_interpreters.simulation.servers.requests import DatabaseRequest
-from effactor_interpreters.simulation.stepping.simulated_world import current_world
+from effactor_interpreters.simulation.stepping.simulated_world import SimulatedWorld, current_world
 from effactor_interpreters.simulation.stepping.stepper import Stepper
 from effactor_interpreters.simulation.workflows.lineage import TEST
 from effactor_interpreters.simulation.workflows.tracking import (
@@ -61,13 +62,6 @@ from effactor_interpreters.simulation.workflows.tracking import (
     beginning_of,
 )
 from effactor_interpreters.simulation.world.record import RecordEntry
-
-if TYPE_CHECKING:
-    from collections.abc import Generator, Iterator
-
-    from effactor.traces._steps import SourceLine
-    from effactor_interpreters.runtime.state.cell import Cell
-    from effactor_interpreters.simulation.stepping.simulated_world import SimulatedWorld
 
 # The maximum number of values and nested values that we copy before we stop tracing. Copying this
 # many takes about a second.

@@ -5,10 +5,9 @@ make hundreds of timers out of one. So if a search has drawn random numbers, tim
 a little in their lengths count as one. Such a search never claims to have tried all schedules.
 """
 
-from __future__ import annotations
-
 import math
 from collections import defaultdict
+from collections.abc import Iterable, Iterator, Mapping
 from operator import attrgetter
 from typing import TYPE_CHECKING, Final, NamedTuple
 
@@ -22,8 +21,6 @@ from effactor_interpreters.simulation.choices.script import unnumbered
 from effactor_interpreters.simulation.events.events import short
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Mapping
-
     from effactor_interpreters.simulation.scenario.recording import TimerName
 
 _MAX_NAMED: Final = 3

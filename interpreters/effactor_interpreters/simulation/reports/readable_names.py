@@ -1,8 +1,6 @@
 """Write the sentences of a report with the readable names of the tasks that they mention."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from collections.abc import Iterator, Mapping
 
 from effactor._internal.quoting import one_line
 from effactor.traces._record import on_replica
@@ -15,9 +13,6 @@ from effactor_interpreters.fibers.diagnosis.phrases import (
 )
 from effactor_interpreters.simulation.events.events import SCENARIO, short
 from effactor_interpreters.simulation.events.replica_paths import shown_replica
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
 
 
 def render(text: str, names: Mapping[str, str], *, adds_paths: bool = False) -> str:

@@ -4,21 +4,17 @@ This module recognizes some private functions of web frameworks by name. We don'
 exist: if one is renamed, reports only lose the endpoint's line.
 """
 
-from __future__ import annotations
-
 import linecache
 import os
+from collections.abc import Sequence
 from inspect import CO_VARARGS, CO_VARKEYWORDS
 from itertools import takewhile
-from typing import TYPE_CHECKING, Final
+from types import CodeType, FrameType
+from typing import Final
 
 from effactor._internal.quoting import one_line
 from effactor.traces._steps import SourceLine
 from effactor_interpreters.fibers.diagnosis.user_code import is_user_file
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-    from types import CodeType, FrameType
 
 _MAX_LINE_LENGTH: Final = 200  # source lines with more characters than this are truncated
 

@@ -7,23 +7,25 @@ Invariant: we report a pair only if a run failed with the pair in one order, and
 identically planned run passed with the pair in the other order.
 """
 
-from __future__ import annotations
-
 import re
 from collections import Counter
+from collections.abc import Callable, Container, Hashable, Iterable, Mapping, Sequence
 from itertools import pairwise
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
+from typing import Any, Final, NamedTuple, Protocol
 
+from effactor.traces._record import TraceRecord
 from effactor_interpreters.fibers.diagnosis.phrases import phrase
+from effactor_interpreters.simulation.choices.script import Chooser
 from effactor_interpreters.simulation.events.events import (
     SCENARIO,
     Firing,
+    SimulatedEvent,
     is_cancellation,
     mention,
 )
 from effactor_interpreters.simulation.reports.facts import RacingStatement
 from effactor_interpreters.simulation.sandbox.threads.calls import HandoverEvent, TransportEvent
-from effactor_interpreters.simulation.scenario.run import EndedRun, has_passed
+from effactor_interpreters.simulation.scenario.run import EndedRun, SimulatedRun, has_passed
 from effactor_interpreters.simulation.servers.requests import (
     DATABASES,
     DatabaseRequest,
@@ -31,14 +33,6 @@ from effactor_interpreters.simulation.servers.requests import (
     RequestRole,
 )
 from effactor_interpreters.simulation.workflows.swaps import Swap, deciding_swap
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Container, Hashable, Iterable, Mapping, Sequence
-
-    from effactor.traces._record import TraceRecord
-    from effactor_interpreters.simulation.choices.script import Chooser
-    from effactor_interpreters.simulation.events.events import SimulatedEvent
-    from effactor_interpreters.simulation.scenario.run import SimulatedRun
 
 _MAX_SENDERS: Final = 6
 """How many tasks we examine at most when searching for the two racing statements.

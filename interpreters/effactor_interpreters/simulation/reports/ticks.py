@@ -17,13 +17,13 @@ Rejected: folding only rounds that repeat, as `diagram.fold` does. Heartbeats wi
 interleave differently in each round.
 """
 
-from __future__ import annotations
-
 from collections import Counter
+from collections.abc import Collection, Hashable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from itertools import chain, pairwise
-from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
+from typing import TYPE_CHECKING, Final, NamedTuple
 
+from effactor.traces._record import TraceRecord
 from effactor_interpreters.fibers.timer_labels import (
     OUTBOX_POLL,
     MessageTimerLabel,
@@ -38,9 +38,6 @@ from effactor_interpreters.simulation.events.events import SCENARIO, creating_st
 from effactor_interpreters.simulation.events.packets import PacketLabel
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Hashable, Iterable, Iterator, Sequence
-
-    from effactor.traces._record import TraceRecord
     from effactor_interpreters.simulation.scenario.recording import RecordedChoices
 
 _MIN_TICKS: Final = 3
@@ -57,7 +54,7 @@ _SHORTEST_PERIOD: Final = 0.02
 _MESSAGES: Final = frozenset(("ask", "tell", "reply", "failure", "stop"))
 _STARTS: Final = frozenset(("spawn", "start", "started"))
 
-Tick: TypeAlias = "list[TraceRecord]"
+type Tick = list[TraceRecord]
 """The record of a firing, followed by the records that the firing has caused."""
 
 

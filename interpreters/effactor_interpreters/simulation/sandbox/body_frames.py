@@ -8,16 +8,12 @@ Invariant: we never report I/O from an import, a `logging` handler or an object'
 we report code that the engine calls for another reason, such as a step, a codec or a span exporter.
 """
 
-from __future__ import annotations
-
 from inspect import CO_GENERATOR
 from itertools import takewhile
-from typing import TYPE_CHECKING, Final
+from types import FrameType
+from typing import Final
 
 from effactor._steps.scopes import PROGRAM_BODY, current_scope
-
-if TYPE_CHECKING:
-    from types import FrameType
 
 OPENS_CONNECTION: Final = "opens a connection"
 USES_CONNECTION: Final = "uses a connection"

@@ -4,11 +4,10 @@
 https://docs.python.org/3/library/sys.html#sys._getframe
 """
 
-from __future__ import annotations
-
 import sys
 import traceback
 from pathlib import Path
+from types import FrameType
 from typing import TYPE_CHECKING, Any
 
 from effactor.traces._steps import SourceLine
@@ -21,7 +20,6 @@ from effactor_interpreters.fibers.diagnosis.user_code import (
 
 if TYPE_CHECKING:
     import asyncio
-    from types import FrameType
 
 
 def call_site() -> str:

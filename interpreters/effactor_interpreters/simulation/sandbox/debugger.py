@@ -15,19 +15,15 @@ Rejected: recognizing the exception at the end of the run. It may never get ther
 `SystemExit` of the user's code is an ordinary failure.
 """
 
-from __future__ import annotations
-
 from bdb import Bdb
+from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from effactor_interpreters.simulation.world.record import current_record
+from effactor_interpreters.simulation.world.record import RunRecord, current_record
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
     from effactor_interpreters.simulation.internals.patches import Patches
-    from effactor_interpreters.simulation.world.record import RunRecord
 
 _EVENTS: Final = ("line", "call", "return", "exception", "opcode")
 

@@ -1,7 +1,5 @@
 """Create the error for a call that the simulator cannot control, such as real I/O."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from effactor_interpreters.simulation.errors import EscapedEffect

@@ -14,8 +14,6 @@ https://github.com/python/cpython/blob/v3.14.8/Lib/platform.py
 https://github.com/python/cpython/blob/v3.14.8/Lib/selectors.py
 """
 
-from __future__ import annotations
-
 import _thread
 import asyncio
 import concurrent.futures
@@ -30,10 +28,11 @@ import socket
 import subprocess
 import sys
 import threading
+from collections.abc import Generator
 from contextlib import ExitStack
 from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, NoReturn
+from typing import Any, Final, NoReturn
 
 from effactor._internal.context_managers import contextmanager
 from effactor._internal.lazy_imports import import_eagerly
@@ -56,9 +55,6 @@ from effactor_interpreters.simulation.sandbox.tasks import install_proxies
 from effactor_interpreters.simulation.sandbox.threads import locks, pools, started_threads
 from effactor_interpreters.simulation.world.participants import current_participants
 from effactor_interpreters.simulation.world.record import current_record
-
-if TYPE_CHECKING:
-    from collections.abc import Generator
 
 _STANDARD_LIBRARY: Final = PrivateNames(
     "the simulator",

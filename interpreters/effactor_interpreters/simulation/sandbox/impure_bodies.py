@@ -10,19 +10,15 @@ too slow for each simulation, and reports with `user_caller` and `ImpureCall.cau
 https://docs.python.org/3/library/sys.html#sys._getframe
 """
 
-from __future__ import annotations
-
 import sys
-from typing import TYPE_CHECKING, Final, NamedTuple
+from types import FrameType
+from typing import Final, NamedTuple
 
 from effactor._steps.scopes import PROGRAM_BODY, current_scope
 from effactor_interpreters.fibers.diagnosis.source_lines import line_of
 from effactor_interpreters.fibers.diagnosis.user_code import is_user_file
 from effactor_interpreters.simulation.sandbox.body_frames import body_frame, module_of
 from effactor_interpreters.simulation.sandbox.escapes import escape
-
-if TYPE_CHECKING:
-    from types import FrameType
 
 # The modules whose frames lie between the user's call and the function that we watch.
 _STANDARD_WRAPPERS: Final = frozenset({"random", "secrets", "uuid"})

@@ -6,12 +6,12 @@ Starting a process needs no check here, because it is refused everywhere.
 https://docs.python.org/3/library/sys.html#sys._getframe
 """
 
-from __future__ import annotations
-
 import builtins
 import io
 import os
 import sys
+from collections.abc import Callable
+from types import FrameType
 from typing import TYPE_CHECKING, Final
 
 from effactor_interpreters.fibers.diagnosis.user_code import is_user_file
@@ -20,9 +20,6 @@ from effactor_interpreters.simulation.sandbox.body_frames import body_frame, mod
 from effactor_interpreters.simulation.sandbox.escapes import escape
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-    from types import FrameType
-
     from effactor_interpreters.simulation.internals.patches import Patches
 
 _CHANGES_FILE: Final = "changes a file"

@@ -4,12 +4,11 @@
 https://docs.python.org/3/library/sys.html#sys._getframe
 """
 
-from __future__ import annotations
-
 import asyncio
 import sys
 from asyncio import Future, Task
 from pathlib import Path
+from types import FrameType
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from effactor_interpreters.fibers.diagnosis.source_lines import frames_of, line_of
@@ -17,8 +16,6 @@ from effactor_interpreters.fibers.diagnosis.user_code import EFFACTOR_FOLDERS, i
 from effactor_interpreters.simulation.internals.asyncio_internals import awaited_by
 
 if TYPE_CHECKING:
-    from types import FrameType
-
     from effactor_interpreters.simulation.internals.handles import SimulatedHandle
     from effactor_interpreters.simulation.internals.owner import Owner
     from effactor_interpreters.simulation.world.ownership import Ownership

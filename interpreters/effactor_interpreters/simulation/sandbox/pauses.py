@@ -7,8 +7,6 @@ its code object. That comes from the coroutine of the test's task, or from a fun
 registered as the test, unwrapping any decorators.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from functools import partial
 from inspect import CO_VARARGS, CO_VARKEYWORDS

@@ -20,23 +20,26 @@ Rejected:
 https://docs.python.org/3/library/sys.html#sys._getframe
 """
 
-from __future__ import annotations
-
 import asyncio
 import sys
 from abc import ABCMeta
 from asyncio import Future, Task
+from collections.abc import Callable, Coroutine, Iterator
+from contextvars import Context
 from functools import partial
 from itertools import count
-from typing import TYPE_CHECKING, Any, Final, TypeVar, override
+from typing import Any, Final, override
 from weakref import ref
 
 from effactor_interpreters.fibers.diagnosis.source_lines import frames_of
 from effactor_interpreters.fibers.diagnosis.user_code import EFFACTOR_FOLDERS, is_user_file
 from effactor_interpreters.runtime.state.cell import Cell
+from effactor_interpreters.runtime.state.system import System
 from effactor_interpreters.runtime.turns.current_task import current_tasks
 from effactor_interpreters.simulation.events.events import OUTBOX, SCENARIO
 from effactor_interpreters.simulation.internals.asyncio_internals import loop_of
+from effactor_interpreters.simulation.internals.owner import Owner
+from effactor_interpreters.simulation.internals.patches import Patches
 from effactor_interpreters.simulation.sandbox.network.patches import NetworkLoop
 from effactor_interpreters.simulation.sandbox.network.sockets import SimulatedSocket
 from effactor_interpreters.simulation.sandbox.owned_work import (
@@ -44,17 +47,7 @@ from effactor_interpreters.simulation.sandbox.owned_work import (
     record_done_callback,
 )
 from effactor_interpreters.simulation.world.ownership import Ownership, has_crashed
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Coroutine, Iterator
-    from contextvars import Context
-
-    from effactor_interpreters.runtime.state.system import System
-    from effactor_interpreters.simulation.internals.owner import Owner
-    from effactor_interpreters.simulation.internals.patches import Patches
-    from effactor_interpreters.simulation.world.participants import Participants
-
-T = TypeVar("T")
+from effactor_interpreters.simulation.world.participants import Participants
 
 FUTURES_FILE: Final = asyncio.futures.__file__
 
@@ -103,7 +96,7 @@ def _add_done_callback(self: Any, callback: Any, /, *, context: Context | None =
         _ADD_DONE_CALLBACK(self, callback, context=context)
 
 
-class SimulatedFuture(Future[T], metaclass=ABCMeta):
+class SimulatedFuture[T](Future[T], metaclass=ABCMeta):
     """A future whose position in a set does not depend on its memory address.
 
     asyncio keeps futures and tasks in sets (TaskGroup, `wait`), and wakes them in the
@@ -125,7 +118,7 @@ class SimulatedFuture(Future[T], metaclass=ABCMeta):
         return (Future if cls is SimulatedFuture else cls) in other.__mro__
 
 
-class SimulatedTask(Task[T], metaclass=ABCMeta):
+class SimulatedTask[T](Task[T], metaclass=ABCMeta):
     """A task whose position in a set does not depend on its memory address.
 
     `isinstance` accepts any task. `TaskLoop.adopt` sets the attributes below on every task.
@@ -332,7 +325,7 @@ class TaskLoop(NetworkLoop):
         return SimulatedFuture(loop=self)
 
     @override
-    def create_task(
+    def create_task[T](
         self,
         coro: Coroutine[Any, Any, T],
         *,

@@ -14,11 +14,10 @@ Invariants:
 * What threads hand to the loop through `World.from_thread` keeps its order.
 """
 
-from __future__ import annotations
-
 from asyncio import Task
 from typing import TYPE_CHECKING, final
 
+from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.handler_outcomes import is_work
 from effactor_interpreters.runtime.state.thread_run import could_be_in_run, may_have_run
 from effactor_interpreters.runtime.state.thread_turn import ThreadTurn, turn_of_thread
@@ -28,7 +27,6 @@ from effactor_interpreters.simulation.events.events import ReplyProxy
 from effactor_interpreters.simulation.internals.asyncio_internals import callbacks_of
 
 if TYPE_CHECKING:
-    from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.simulation.events.wake_ups import WakeUp
     from effactor_interpreters.simulation.internals.handles import SimulatedHandle
 

@@ -17,8 +17,6 @@ Rejected:
   real one, and with it a second clock.
 """
 
-from __future__ import annotations
-
 import asyncio
 import datetime as dt
 import os
@@ -27,9 +25,11 @@ import time
 import timeit
 import uuid
 from _random import Random as Generator
+from collections import abc
+from collections.abc import Callable
 from functools import lru_cache, partial, update_wrapper
 from hashlib import sha512
-from typing import TYPE_CHECKING, Any, Final, final, override
+from typing import Any, Final, final, override
 
 from effactor._internal.context_managers import contextmanager
 from effactor._internal.private_names import PYTHON, Defined, PrivateNames, Used
@@ -46,15 +46,8 @@ from effactor_interpreters.simulation.sandbox.threads.scheduler import (
     SimulatedThreads,
     current_threads,
 )
-from effactor_interpreters.simulation.world.actor_clocks import current_clocks
-from effactor_interpreters.simulation.world.randomness import current_randomness
-
-if TYPE_CHECKING:
-    from collections import abc
-    from collections.abc import Callable
-
-    from effactor_interpreters.simulation.world.actor_clocks import Clocks
-    from effactor_interpreters.simulation.world.randomness import Randomness
+from effactor_interpreters.simulation.world.actor_clocks import Clocks, current_clocks
+from effactor_interpreters.simulation.world.randomness import Randomness, current_randomness
 
 _RANDOM: Final = PrivateNames(
     "the simulator", PYTHON, Defined("random", "_inst"), Used("random:SystemRandom", "_urandom")

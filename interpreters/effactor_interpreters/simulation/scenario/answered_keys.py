@@ -6,8 +6,6 @@ for `free_call` or a message class. We refuse it when the first message of that 
 unless a program has already called it.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any, Final
 
 from effactor._internal.quoting import class_of, quoted

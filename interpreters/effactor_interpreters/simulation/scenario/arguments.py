@@ -1,8 +1,7 @@
 """Check the arguments of `explore`, `simulate`, `sim.always` and the like; name scenarios."""
 
-from __future__ import annotations
-
 import inspect
+from collections.abc import Callable
 from functools import partial, update_wrapper
 from typing import TYPE_CHECKING, Any
 
@@ -14,8 +13,6 @@ from effactor_interpreters.simulation.choices.token import SEED_BITS
 from effactor_interpreters.simulation.sandbox.loop import declare_test
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
     from effactor_interpreters.simulation.scenario.simulation import Simulation
 
 _ANY_NUMBER = {inspect.Parameter.VAR_POSITIONAL, inspect.Parameter.VAR_KEYWORD}

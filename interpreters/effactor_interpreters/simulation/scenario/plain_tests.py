@@ -8,13 +8,12 @@ Invariant: a test and its fixtures share one thread and one context, as they do 
 simulator.
 """
 
-from __future__ import annotations
-
 import re
+from collections.abc import Callable
 from contextvars import copy_context
 from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING, Final, Generic, TypeVar, cast
+from typing import TYPE_CHECKING, Final, cast
 
 from effactor._internal.quoting import text_of
 from effactor._internal.shown_errors import notes_of
@@ -26,11 +25,8 @@ from effactor_interpreters.runtime.state.thread_turn import (
 from effactor_interpreters.simulation.sandbox.threads.calls import SimulatedPool
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
     from effactor_interpreters.simulation.stepping.simulated_world import SimulatedWorld
 
-T = TypeVar("T")
 
 _WRONG_THREAD: Final = re.compile(
     f"{SQLITE_IN_WRONG_THREAD}|only works in main thread|no current event loop in thread"
@@ -56,7 +52,7 @@ def _may_be_about_test_thread(error: Exception) -> bool:
 
 
 @dataclass(slots=True)
-class _Outcome(Generic[T]):
+class _Outcome[T]:
     value: T | None = None
     error: BaseException | None = None
 
@@ -74,7 +70,7 @@ class PlainTestThread:
         self._context = copy_context()
         self._pool = world.threads.pools[self] = SimulatedPool("test", 1)
 
-    def call(self, function: Callable[[], T]) -> T:
+    def call[T](self, function: Callable[[], T]) -> T:
         """Call a function in the thread; return its result, or raise its exception."""
         if self._pool.calls:
             # The run has failed and left the test's thread blocked. The fixtures must still be torn
@@ -91,7 +87,7 @@ class PlainTestThread:
             raise outcome.error
         return cast("T", outcome.value)  # no error was raised, so `value` is set
 
-    def _run(self, function: Callable[[], T], outcome: _Outcome[T]) -> None:
+    def _run[T](self, function: Callable[[], T], outcome: _Outcome[T]) -> None:
         try:
             outcome.value = self._context.run(function)
         except BaseException as error:

@@ -17,17 +17,16 @@ Rejected: replacing the C function inside the saved object, as time-machine does
 extension module that takes a callback of `ctypes`, which crashes Python if Ctrl-C interrupts it.
 """
 
-from __future__ import annotations
-
 import datetime as dt
 import gc
 import sys
 import time
 from collections import deque
+from collections.abc import Generator, Iterable, Iterator
 from functools import partial
 from traceback import walk_stack, walk_tb
 from types import BuiltinFunctionType, CodeType, FrameType, FunctionType, MethodType, ModuleType
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from effactor._internal.context_managers import contextmanager
 from effactor._internal.shown_errors import notes_of
@@ -37,9 +36,6 @@ from effactor_interpreters.fibers.diagnosis.user_code import is_stdlib_or_effact
 from effactor_interpreters.fibers.synchronous import SECOND
 from effactor_interpreters.simulation.errors import EscapedEffect
 from effactor_interpreters.simulation.internals.current import is_simulated
-
-if TYPE_CHECKING:
-    from collections.abc import Generator, Iterable, Iterator
 
 _NOTE_BEGINS: Final = "the test has read the real clock"
 _ADVICE: Final = (

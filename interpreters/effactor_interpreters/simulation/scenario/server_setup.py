@@ -13,37 +13,33 @@ Rejected: one time for all runs of a search, kept in its tokens. Postgres's cloc
 ahead in the last run, and months ahead in the replay of a saved token.
 """
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import time
-from contextlib import suppress
+from collections.abc import Callable
+from contextlib import ExitStack, suppress
 from inspect import isawaitable
 from typing import TYPE_CHECKING, Final
 
 from effactor_interpreters.fibers.diagnosis.exception_notes import add_note
+from effactor_interpreters.simulation.choices.servers import (
+    RealServers,
+    ServerAddress,
+    ServerUrl,
+)
 from effactor_interpreters.simulation.drivers.installation import patch_drivers
 from effactor_interpreters.simulation.drivers.pools import with_own_pools
 from effactor_interpreters.simulation.sandbox.guard import current_campaign, outside_simulation
+from effactor_interpreters.simulation.servers.connections import OpenConnections
 from effactor_interpreters.simulation.servers.postgres import (
     PostgresServer,
     PostgresWatcher,
     PostgresWatchers,
 )
+from effactor_interpreters.simulation.servers.proxies import RealServer, ServerProxy
 from effactor_interpreters.simulation.servers.redis import RedisServer, RedisWatcher
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-    from contextlib import ExitStack
-
-    from effactor_interpreters.simulation.choices.servers import (
-        RealServers,
-        ServerAddress,
-        ServerUrl,
-    )
-    from effactor_interpreters.simulation.servers.connections import OpenConnections
-    from effactor_interpreters.simulation.servers.proxies import RealServer, ServerProxy
     from effactor_interpreters.simulation.stepping.simulated_world import SimulatedWorld
 
 _watchers: Final[dict[ServerUrl, PostgresWatcher | RedisWatcher]] = {}

@@ -1,7 +1,5 @@
 """`is_true`: read the value of a test's condition, and refuse a value that cannot be false."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Coroutine, Iterator
 from functools import partial
 from inspect import isawaitable, isroutine

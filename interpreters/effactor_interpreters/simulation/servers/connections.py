@@ -1,16 +1,13 @@
 """Track a run's database connections, and the database behavior it could not control."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Final, Protocol, TypeVar, cast
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Final, Protocol, cast
 
 from effactor_interpreters.simulation.events import not_tried
 from effactor_interpreters.simulation.internals.current import Current
 from effactor_interpreters.simulation.servers.sql_text import random_function_in
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
     from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.simulation.choices.servers import ServerUrl
     from effactor_interpreters.simulation.events.events import SimulatedEvent
@@ -45,9 +42,6 @@ class DriverState(Protocol):
 
     def end(self) -> None:
         """Release any remaining resources at the end of the run."""
-
-
-D = TypeVar("D", bound=DriverState)
 
 
 class OpenConnections:
@@ -107,7 +101,7 @@ class OpenConnections:
         self._uncontrolled: dict[str, None] = {}
         self._remarks: list[str] = []
 
-    def state(self, kind: Callable[[OpenConnections], D]) -> D:
+    def state[D: DriverState](self, kind: Callable[[OpenConnections], D]) -> D:
         """Return this run's instance of the class *kind*, creating it on first use."""
         if kind not in self._states:
             self._states[kind] = kind(self)

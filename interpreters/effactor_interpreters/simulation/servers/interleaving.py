@@ -5,8 +5,7 @@ race between them. That may be a lock, a single thread, or a blocking call in an
 processes would not share it.
 """
 
-from __future__ import annotations
-
+from collections.abc import Iterable, Mapping
 from enum import IntEnum
 from itertools import groupby
 from typing import TYPE_CHECKING, Final
@@ -15,8 +14,6 @@ from effactor_interpreters.simulation.events.events import SCENARIO
 from effactor_interpreters.simulation.servers.requests import DatabaseRequest
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping
-
     from effactor_interpreters.simulation.world.record import RecordEntry
 
 NEVER_INTERLEAVED: Final = (

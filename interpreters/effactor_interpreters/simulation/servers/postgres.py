@@ -29,23 +29,23 @@ Rejected:
   writes only at every 32nd call, so the runs of a schedule would differ.
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
 from collections import deque
+from collections.abc import Awaitable, Callable, Sequence
 from functools import partial
 from graphlib import CycleError, TopologicalSorter
-from typing import TYPE_CHECKING, Any, ClassVar, Final, NamedTuple, TypeVar, override
+from typing import TYPE_CHECKING, Any, ClassVar, Final, NamedTuple, override
 
 from effactor._internal.arguments import import_optional
 from effactor_interpreters.fibers.diagnosis.phrases import join_phrases, phrase
 from effactor_interpreters.fibers.synchronous import SECOND
-from effactor_interpreters.simulation.choices.servers import WITHOUT_TLS
+from effactor_interpreters.simulation.choices.servers import WITHOUT_TLS, ServerUrl
 from effactor_interpreters.simulation.events import not_tried
 from effactor_interpreters.simulation.events.events import mention
 from effactor_interpreters.simulation.sandbox.escapes import escape
 from effactor_interpreters.simulation.sandbox.guard import outside_simulation
+from effactor_interpreters.simulation.sandbox.network.tcp import MemorySocket
 from effactor_interpreters.simulation.servers import postgres_messages as wire
 from effactor_interpreters.simulation.servers.proxies import (
     REPLY_TIMEOUT,
@@ -70,13 +70,8 @@ from effactor_interpreters.simulation.world.commits import may_commit
 from effactor_interpreters.storage.postgres.connector import APPLICATION_NAME
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Sequence
-
-    from effactor_interpreters.simulation.choices.servers import ServerUrl
-    from effactor_interpreters.simulation.sandbox.network.tcp import MemorySocket
     from effactor_interpreters.simulation.servers.connections import OpenConnections
 
-T = TypeVar("T")
 
 _SEARCH_LOCK: Final = int.from_bytes(b"effactor")
 """The key of the advisory lock that keeps two searches from using the same database."""
@@ -198,7 +193,7 @@ class PostgresWatcher:
     def _value(self, sql: str, *parameters: object) -> object:
         return self._run(self._connection.fetchval(sql, *parameters))
 
-    def _run(self, call: Awaitable[T]) -> T:
+    def _run[T](self, call: Awaitable[T]) -> T:
         with outside_simulation():
             try:
                 return self._loop.run_until_complete(call)

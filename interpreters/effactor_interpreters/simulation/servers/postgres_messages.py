@@ -4,14 +4,10 @@ Source: "Frontend/Backend Protocol", in the documentation of PostgreSQL:
 https://www.postgresql.org/docs/current/protocol-flow.html
 """
 
-from __future__ import annotations
-
 import struct
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Final, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
+from typing import Final, NamedTuple
 
 # Special request codes, which a startup message has instead of a protocol version.
 CANCEL_CODE: Final = 80877102

@@ -25,12 +25,11 @@ Rejected:
 * A task for each connection, with asyncio's streams: a request took four steps more.
 """
 
-from __future__ import annotations
-
 import selectors
 import socket
 import sys
 from abc import ABC, abstractmethod
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
@@ -38,7 +37,9 @@ from time import monotonic
 from typing import TYPE_CHECKING, ClassVar, Final, Generic, TypeVar, override
 
 from effactor_interpreters.fibers.diagnosis.phrases import phrase
-from effactor_interpreters.simulation.events.events import mention
+from effactor_interpreters.runtime.state.system import System
+from effactor_interpreters.simulation.events.events import Arrival, mention
+from effactor_interpreters.simulation.events.packets import News
 from effactor_interpreters.simulation.internals.current import moved_to
 from effactor_interpreters.simulation.sandbox.network.tcp import MemorySocket
 from effactor_interpreters.simulation.servers.requests import (
@@ -51,12 +52,7 @@ from effactor_interpreters.simulation.servers.requests import (
 from effactor_interpreters.simulation.world.commits import Commit
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-
-    from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.simulation.choices.servers import ServerUrl
-    from effactor_interpreters.simulation.events.events import Arrival
-    from effactor_interpreters.simulation.events.packets import News
     from effactor_interpreters.simulation.servers.connections import OpenConnections
 
 REPLY_TIMEOUT: Final = 30.0
@@ -393,7 +389,7 @@ class ServerProxy(ABC):
 P_co = TypeVar("P_co", bound=ServerProxy, covariant=True)
 
 
-class RealServer(ABC, Generic[P_co]):
+class RealServer(ABC, Generic[P_co]):  # noqa: UP046
     """Manages all connections to one real server during a run.
 
     Attributes:

@@ -13,22 +13,24 @@ Invariants:
 * Keys expire on virtual time: see `redis_expiry`.
 """
 
-from __future__ import annotations
-
 import os
 import re
+import socket
 import time
 from collections import deque
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from enum import Enum, auto
 from functools import partial
 from typing import TYPE_CHECKING, ClassVar, Final, override
 
 from effactor_interpreters.fibers.timer_labels import TimeoutLabelWithDuration
-from effactor_interpreters.simulation.choices.servers import WITHOUT_TLS
+from effactor_interpreters.simulation.choices.servers import WITHOUT_TLS, ServerUrl
 from effactor_interpreters.simulation.events import not_tried
+from effactor_interpreters.simulation.events.timers import SimulatedTimer
 from effactor_interpreters.simulation.internals.current import moved_to
 from effactor_interpreters.simulation.sandbox.escapes import escape
+from effactor_interpreters.simulation.sandbox.network.tcp import MemorySocket
 from effactor_interpreters.simulation.servers.proxies import (
     TLS_HANDSHAKE,
     OutgoingRequest,
@@ -47,12 +49,6 @@ from effactor_interpreters.simulation.servers.redis_messages import (
 from effactor_interpreters.simulation.servers.requests import RequestOutcome, RequestRole
 
 if TYPE_CHECKING:
-    import socket
-    from collections.abc import Callable, Sequence
-
-    from effactor_interpreters.simulation.choices.servers import ServerUrl
-    from effactor_interpreters.simulation.events.timers import SimulatedTimer
-    from effactor_interpreters.simulation.sandbox.network.tcp import MemorySocket
     from effactor_interpreters.simulation.servers.connections import OpenConnections
 
 _SEARCH_NAME: Final = b"effactor-search"

@@ -15,15 +15,11 @@ Not covered: the expiry of single fields of a hash, absolute times in a script, 
 whose whole time to live passes in real time while virtual time stands still.
 """
 
-from __future__ import annotations
-
 import time
-from typing import TYPE_CHECKING, Final
+from collections.abc import Callable, Sequence
+from typing import Final
 
 from effactor_interpreters.simulation.servers.redis_messages import RedisCommand
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
 
 _MILLISECOND: Final = 1_000_000
 

@@ -4,13 +4,9 @@ Source: "Redis serialization protocol specification", in the documentation of Re
 https://redis.io/topics/protocol/
 """
 
-from __future__ import annotations
-
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Final
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
+from typing import Final
 
 PUSH: Final = b">"
 ERRORS: Final = (b"-", b"!")

@@ -1,19 +1,15 @@
 """How database requests and their outcomes are represented in a run's trace."""
 
-from __future__ import annotations
-
 import re
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from enum import Enum, auto
 from typing import TYPE_CHECKING, Final, Literal, override
 
 from effactor_interpreters.fibers.diagnosis.phrases import phrase
-from effactor_interpreters.simulation.events.events import mention
+from effactor_interpreters.simulation.events.events import Arrival, mention
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor_interpreters.simulation.events.events import Arrival
     from effactor_interpreters.simulation.servers.connections import OpenConnections
 
 DATABASES: Final = frozenset(("/postgres", "/redis", "/sqlite"))

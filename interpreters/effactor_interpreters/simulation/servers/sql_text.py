@@ -8,14 +8,10 @@ Invariants:
   server generates names from counters.
 """
 
-from __future__ import annotations
-
 import re
+from collections.abc import Sequence
 from functools import lru_cache
-from typing import TYPE_CHECKING, Final
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
+from typing import Final
 
 _WIDTH: Final = 72
 _TAIL_LENGTH: Final = 24

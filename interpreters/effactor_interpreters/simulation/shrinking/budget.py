@@ -15,16 +15,12 @@ over 100 reruns of 2,000 steps, which are worth a minute. For a run of 10,000 st
 buys too few reruns, so the user would wait and learn no more than the first reruns have shown.
 """
 
-from __future__ import annotations
-
 import math
+from collections.abc import Callable, Generator
 from time import perf_counter
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from effactor._internal.context_managers import contextmanager
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Generator
 
 MOST_STEPS: Final = 800_000
 """The budget for a failing run of up to `_LONGEST_WITH_FULL_BUDGET` steps."""

@@ -19,35 +19,31 @@ Rejected: moving a fault by the number of its target's events, and naming the ev
 wake-ups of tasks count as events, so the name often belonged to a moment that no rerun had tried.
 """
 
-from __future__ import annotations
-
 import sys
 from bisect import bisect_left
 from collections import Counter
+from collections.abc import Callable, Hashable, Iterator, Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple
+from typing import Any, Final, Literal, NamedTuple
 
 from effactor.programs._names import brief
+from effactor.traces._record import TraceRecord
 from effactor_interpreters.fibers.diagnosis.phrases import phrase
-from effactor_interpreters.simulation.choices.script import unnumbered
+from effactor_interpreters.simulation.choices.script import RecordedFault, Script, unnumbered
 from effactor_interpreters.simulation.events.events import creating_step, mention
 from effactor_interpreters.simulation.events.packets import News, Packet, Transfer, transfer_of
 from effactor_interpreters.simulation.events.replica_paths import ReplicaPath
-from effactor_interpreters.simulation.faults.events import FAULT_NOUNS, NetworkPartition
+from effactor_interpreters.simulation.faults.events import (
+    FAULT_NOUNS,
+    NetworkPartition,
+    UnplannedFault,
+)
 from effactor_interpreters.simulation.reports.explain import describe_event
 from effactor_interpreters.simulation.reports.facts import WindowEdge
 from effactor_interpreters.simulation.reports.nodes import as_arrow
 from effactor_interpreters.simulation.reports.readable_names import render
-from effactor_interpreters.simulation.scenario.run import has_passed
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Hashable, Iterator, Sequence
-
-    from effactor.traces._record import TraceRecord
-    from effactor_interpreters.simulation.choices.script import RecordedFault, Script
-    from effactor_interpreters.simulation.faults.events import UnplannedFault
-    from effactor_interpreters.simulation.scenario.recording import RecordedChoices
-    from effactor_interpreters.simulation.scenario.run import SimulatedRun
+from effactor_interpreters.simulation.scenario.recording import RecordedChoices
+from effactor_interpreters.simulation.scenario.run import SimulatedRun, has_passed
 
 _MESSAGES: Final = frozenset(("ask", "tell", "reply", "failure", "stop"))
 

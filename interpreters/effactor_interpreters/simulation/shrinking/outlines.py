@@ -8,24 +8,20 @@ An outline gives each event of the failing run a rank. Lower ranks happen first,
 rank happen in the default order. It is only a guess, which the shrinker checks with a rerun.
 """
 
-from __future__ import annotations
-
 import math
 from collections import Counter
-from typing import TYPE_CHECKING, NamedTuple, TypeAlias
+from collections.abc import Iterator, Mapping, Sequence
+from typing import TYPE_CHECKING, NamedTuple
 
-from effactor_interpreters.simulation.events.events import Firing
+from effactor_interpreters.simulation.events.events import Firing, SimulatedEvent
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping, Sequence
-
     from effactor_interpreters.simulation.choices.script import StepChoice
-    from effactor_interpreters.simulation.events.events import SimulatedEvent
 
-_Route: TypeAlias = tuple[str, str, str]
+type _Route = tuple[str, str, str]
 """An event's kind or its timer's label, its source, and its target."""
 
-_Name: TypeAlias = tuple[_Route, int]
+type _Name = tuple[_Route, int]
 """Identifies an event by its route, and by the number of earlier events on that route.
 
 An event's key would not do. It counts all effects of the sender, so it depends on the order in

@@ -25,37 +25,36 @@ Rejected: experiments without a limit on delays. A failure detector then fails t
 that the user has ruled out.
 """
 
-from __future__ import annotations
-
 import gc
 import math
 from bisect import bisect_left
 from collections import Counter
+from collections.abc import Callable, Hashable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from itertools import islice, product
 from operator import attrgetter
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, override
+from typing import Any, Final, NamedTuple, override
 
 from effactor.traces._record import TraceRecord
-from effactor_interpreters.simulation.choices.script import ScriptChooser, default, unnumbered
+from effactor_interpreters.simulation.choices.script import (
+    Chooser,
+    ScriptChooser,
+    default,
+    unnumbered,
+)
 from effactor_interpreters.simulation.events.events import (
     SCENARIO,
     Firing,
+    Key,
+    SimulatedEvent,
     creating_step,
     creation_number,
     is_cancellation,
 )
-from effactor_interpreters.simulation.scenario.run import has_passed
+from effactor_interpreters.simulation.scenario.run import SimulatedRun, has_passed
 from effactor_interpreters.simulation.shrinking.shrink import same_failure
 from effactor_interpreters.simulation.stepping.simulated_world import running_world
 from effactor_interpreters.simulation.workflows.swaps import Swap, deciding_swap
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Hashable, Iterator, Sequence
-
-    from effactor_interpreters.simulation.choices.script import Chooser
-    from effactor_interpreters.simulation.events.events import Key, SimulatedEvent
-    from effactor_interpreters.simulation.scenario.run import SimulatedRun
 
 _DUE: Final = attrgetter("due")
 

@@ -5,8 +5,6 @@ gets a text, a paused system gets its texts when it resumes, and a killed system
 connection is never lost.
 """
 
-from __future__ import annotations
-
 import asyncio
 from typing import TYPE_CHECKING, final
 

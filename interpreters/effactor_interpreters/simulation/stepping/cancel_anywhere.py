@@ -11,11 +11,10 @@ first run. That spreads the cancellations over a task of any length, and leaves 
 runs without a cancellation.
 """
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Sequence
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 from effactor._internal.quoting import quoted
 from effactor_interpreters.fibers.diagnosis.phrases import phrase
@@ -26,12 +25,7 @@ from effactor_interpreters.simulation.events.events import (
     SimulatedEvent,
     mention,
 )
-from effactor_interpreters.simulation.stepping.simulated_world import current_world
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from effactor_interpreters.simulation.stepping.simulated_world import SimulatedWorld
+from effactor_interpreters.simulation.stepping.simulated_world import SimulatedWorld, current_world
 
 _RARITY: Final = 3
 """The factor by which cancellations become rarer once a run is longer than the first run.

@@ -22,17 +22,18 @@ Rejected:
   all others run, which takes thousands of steps in a large test.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from effactor_interpreters.fibers.synchronous import SECOND
-from effactor_interpreters.simulation.events.events import Firing, MessageArrival, Return
-from effactor_interpreters.simulation.events.timers import is_timeout
+from effactor_interpreters.simulation.events.events import (
+    Firing,
+    MessageArrival,
+    Return,
+    SimulatedEvent,
+)
+from effactor_interpreters.simulation.events.timers import SimulatedTimers, is_timeout
 
 if TYPE_CHECKING:
-    from effactor_interpreters.simulation.events.events import SimulatedEvent
-    from effactor_interpreters.simulation.events.timers import SimulatedTimers
     from effactor_interpreters.simulation.events.wake_ups import WakeUps
     from effactor_interpreters.simulation.world.clock import VirtualClock
     from effactor_interpreters.simulation.world.counters import Counters

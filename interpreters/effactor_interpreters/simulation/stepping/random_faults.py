@@ -31,30 +31,22 @@ Invariants:
 * A token records the faults that happened, so a replay needs neither the plan nor the first run.
 """
 
-from __future__ import annotations
-
 import random
 from bisect import bisect_left
 from collections import defaultdict
+from collections.abc import Callable, Sequence
 from math import ceil, sqrt
 from operator import attrgetter
-from typing import TYPE_CHECKING, Final, NamedTuple, Protocol, TypeVar, cast
+from typing import Final, NamedTuple, Protocol, cast
 
-from effactor_interpreters.simulation.choices.script import event_label, without_digits
+from effactor.faults._budget import Faults
+from effactor.faults._fault import Recorded
+from effactor_interpreters.simulation.choices.conditions import Conditions
+from effactor_interpreters.simulation.choices.script import Chooser, event_label, without_digits
+from effactor_interpreters.simulation.events.events import SimulatedEvent
 from effactor_interpreters.simulation.events.packets import packet_of
 from effactor_interpreters.simulation.faults.events import FaultEvent
 from effactor_interpreters.simulation.stepping.simulated_world import running_world
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-
-    from effactor.faults._budget import Faults
-    from effactor.faults._fault import Recorded
-    from effactor_interpreters.simulation.choices.conditions import Conditions
-    from effactor_interpreters.simulation.choices.script import Chooser
-    from effactor_interpreters.simulation.events.events import SimulatedEvent
-
-_Item = TypeVar("_Item")
 
 _FAULT_FREE_SHARE: Final = 0.125
 """The share of the runs that get no faults at all."""
@@ -174,7 +166,7 @@ class CountingOffers:
         return self._chooser(position, options)
 
 
-def one_of(items: Sequence[_Item], uniform: Callable[[], float]) -> _Item:
+def one_of[Item](items: Sequence[Item], uniform: Callable[[], float]) -> Item:
     # Avoid `choice`, because only `random()` gives the same results in every Python version.
     return items[int(uniform() * len(items))]
 

@@ -1,14 +1,11 @@
 """Name the functions or programs of an infinite recursion."""
 
-from __future__ import annotations
-
 from collections import Counter
+from collections.abc import Sequence
 from traceback import walk_tb
 from typing import TYPE_CHECKING, Final
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
-
     from effactor_interpreters.fibers.fiber import Fiber
 
 _INFINITE_DEPTH: Final = 1000

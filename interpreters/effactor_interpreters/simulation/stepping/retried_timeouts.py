@@ -20,8 +20,7 @@ Rejected:
 * Postponing the other timeouts. A test may expect one of them to fire.
 """
 
-from __future__ import annotations
-
+from collections.abc import Iterator
 from dataclasses import dataclass
 from datetime import timedelta
 from operator import attrgetter
@@ -31,7 +30,9 @@ from effactor.actors._errors import AskTimeout
 from effactor.programs._errors import Timeout
 from effactor.programs._names import name_of
 from effactor_interpreters.fibers.ancestry import ancestors
-from effactor_interpreters.fibers.catching import retries_reached
+from effactor_interpreters.fibers.attempts import Attempts
+from effactor_interpreters.fibers.catching import ReachedRetry, retries_reached
+from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.fibers.frames import continues_with_attempt
 from effactor_interpreters.fibers.synchronous import SECOND
 from effactor_interpreters.fibers.timeouts import TimeoutWait
@@ -39,16 +40,15 @@ from effactor_interpreters.fibers.timer_labels import MessageTimerLabel
 from effactor_interpreters.runtime.actors.ephemeral_ask import EphemeralAsk
 from effactor_interpreters.runtime.state.replies import FiberWait
 from effactor_interpreters.simulation.events.events import Firing, MessageArrival, ReplyProxy
-from effactor_interpreters.simulation.events.timers import MAX_OFFERED, SimulatedTimer, is_timeout
+from effactor_interpreters.simulation.events.timers import (
+    MAX_OFFERED,
+    SimulatedTimer,
+    SimulatedTimers,
+    is_timeout,
+)
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from effactor_interpreters.fibers.attempts import Attempts
-    from effactor_interpreters.fibers.catching import ReachedRetry
-    from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.simulation.events.in_flight import EventsInFlight
-    from effactor_interpreters.simulation.events.timers import SimulatedTimers
     from effactor_interpreters.simulation.world.clock import VirtualClock
     from effactor_interpreters.simulation.world.record import RunRecord
 

@@ -19,26 +19,23 @@ Rejected: hooks in each driver. They would miss a COMMIT in raw SQL, and we woul
 savepoints ourselves.
 """
 
-from __future__ import annotations
-
+from collections.abc import Callable, Sequence
 from functools import partial
 from itertools import count
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from effactor._internal.typevars import A
-from effactor_interpreters.simulation.servers.connections import current_connections
+from effactor_interpreters.simulation.servers.connections import (
+    OpenConnections,
+    current_connections,
+)
 from effactor_interpreters.simulation.servers.postgres import CHANNEL, PostgresWatchers
 from effactor_interpreters.simulation.stepping.outside import SimulatedDatabase
 from effactor_interpreters.storage.postgres.schema import DEFAULT_SCHEMA
 from effactor_interpreters.storage.schema import REQUEST_COLUMNS
 from effactor_interpreters.storage.sqlite.database import run_transaction
-from effactor_interpreters.storage.transactions import execute, lock
+from effactor_interpreters.storage.transactions import Row, Transaction, execute, lock
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-
-    from effactor_interpreters.simulation.servers.connections import OpenConnections
-    from effactor_interpreters.storage.transactions import Row, Transaction
     from effactor_interpreters.storage.user_connections import UserConnection
 
 # The SQL that we run in the user's transaction for each call. It sends the call's number in a
@@ -106,10 +103,10 @@ class SimulatedPostgres(SimulatedDatabase):
         super().__init__(path)
         self.after_commit: Callable[[], None] = lambda: None
 
-    def write_now(self, make: Callable[[], Transaction[A]]) -> A:
+    def write_now[A](self, make: Callable[[], Transaction[A]]) -> A:
         return self.apply(partial(run_transaction, make))
 
-    async def write_within(
+    async def write_within[A](
         self, connection: UserConnection, make: Callable[[], Transaction[A]]
     ) -> A:
         """Return the result of `make()`, and insert its requests when *connection* commits.
@@ -154,7 +151,7 @@ def _insert(requests: Sequence[_Request]) -> Transaction[None]:
         yield from execute(sql, *request.columns)
 
 
-def _with_new_requests(
+def _with_new_requests[A](
     earlier: Sequence[_Request], make: Callable[[], Transaction[A]]
 ) -> Transaction[tuple[A, list[_Request]]]:
     """Run `make()` after its transaction's *earlier* requests; also return those that it adds."""

@@ -4,21 +4,18 @@ Whatever goes wrong with a worker or its broker, an agent sees the same thing: i
 committed, and comes again. So three kinds of faults all have that effect.
 """
 
-from __future__ import annotations
-
+from asyncio import Future
 from collections.abc import Callable
 from copy import deepcopy
 from functools import partial
 from typing import TYPE_CHECKING, Final, final
 
 from effactor._internal.quoting import quoted
+from effactor.faults._fault import Kind
 from effactor.topics._codecs import TopicEnvelope
 from effactor_interpreters.simulation.faults.events import LOST_COMMIT
 
 if TYPE_CHECKING:
-    from asyncio import Future
-
-    from effactor.faults._fault import Kind
     from effactor_interpreters.simulation.faults.injection import FaultInjector
     from effactor_interpreters.simulation.world.findings import UnreceivedErrors
     from effactor_interpreters.simulation.world.participants import Participants

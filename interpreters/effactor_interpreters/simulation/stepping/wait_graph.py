@@ -11,14 +11,14 @@ The access can go if anyio exposes the owning asyncio task. See `Lock` in:
 https://github.com/agronholm/anyio/blob/4.17.0/src/anyio/_backends/_asyncio.py
 """
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from graphlib import CycleError, TopologicalSorter
 from typing import TYPE_CHECKING, Any, Final
 
 from effactor.actors._errors import Deadlock
+from effactor.coordination._handle import CoordinationHandle
 from effactor.coordination._queue import QueueDone, QueueJoin
 from effactor.coordination._semaphore import SemaphoreAcquire, SemaphoreRelease
 from effactor.programs._program import Always, FlatMap
@@ -31,12 +31,17 @@ from effactor_interpreters.fibers.diagnosis.endless_waits import (
 from effactor_interpreters.fibers.diagnosis.phrases import join_phrases, phrase
 from effactor_interpreters.fibers.diagnosis.source_lines import frames_of, line_of
 from effactor_interpreters.fibers.diagnosis.user_code import is_user_file
+from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.fibers.fork_and_join import ForkWait
 from effactor_interpreters.fibers.frames import ENSURE, RELEASE, branches_of, finalizer_in
 from effactor_interpreters.runtime.asking.deadlocks import awaited_reply
 from effactor_interpreters.runtime.handling.task_fallback import TaskDriver
+from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.envelope import unpack_item
 from effactor_interpreters.runtime.state.replies import ROOM_OF, FiberWait, ProgramWait, Wait
+from effactor_interpreters.runtime.state.runs import ProgramRun
+from effactor_interpreters.runtime.state.system import System
+from effactor_interpreters.runtime.turns.turn import Driver
 from effactor_interpreters.simulation.events.events import SCENARIO, mention
 from effactor_interpreters.simulation.internals.asyncio_internals import (
     awaited_by,
@@ -48,14 +53,6 @@ from effactor_interpreters.simulation.sandbox.tasks import SimulatedTask
 from effactor_interpreters.simulation.sandbox.threads.calls import ThreadCall, ThreadWait
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Sequence
-
-    from effactor.coordination._handle import CoordinationHandle
-    from effactor_interpreters.fibers.fiber import Fiber
-    from effactor_interpreters.runtime.state.cell import Cell
-    from effactor_interpreters.runtime.state.runs import ProgramRun
-    from effactor_interpreters.runtime.state.system import System
-    from effactor_interpreters.runtime.turns.turn import Driver
     from effactor_interpreters.simulation.sandbox.threads.scheduler import SimulatedThreads
 
 

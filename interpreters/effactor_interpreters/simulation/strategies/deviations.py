@@ -1,8 +1,7 @@
 """The strategy `deviations`: all schedules, those closest to the default order first."""
 
-from __future__ import annotations
-
 from collections import deque
+from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, override
 
 from effactor_interpreters.simulation.choices.script import (
@@ -11,8 +10,6 @@ from effactor_interpreters.simulation.choices.script import (
 from effactor_interpreters.simulation.strategies.strategy import Proposal, Strategy
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
-
     from effactor_interpreters.simulation.scenario.recording import RecordedChoices
 
 

@@ -15,27 +15,21 @@ Rejected: repeating earlier runs up to a rare pair of messages, and disrupting t
 twice as much code, and found no further bug.
 """
 
-from __future__ import annotations
-
 import random
+from collections.abc import Callable, Sequence
 from math import log
 from operator import attrgetter
-from typing import TYPE_CHECKING, Final, override
+from typing import Final, override
 
-from effactor_interpreters.simulation.events.events import is_cancellation
+from effactor.faults._fault import Kind
+from effactor_interpreters.simulation.events.events import SimulatedEvent, is_cancellation
 from effactor_interpreters.simulation.events.packets import packet_of
 from effactor_interpreters.simulation.faults.actions import is_message
+from effactor_interpreters.simulation.faults.events import FaultEvent
 from effactor_interpreters.simulation.stepping.random_faults import one_of, split_offers
 from effactor_interpreters.simulation.stepping.simulated_world import running_world
 from effactor_interpreters.simulation.strategies.strategy import Proposal, Strategy
 from effactor_interpreters.simulation.strategies.timeline import delay_of, is_on_time
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-
-    from effactor.faults._fault import Kind
-    from effactor_interpreters.simulation.events.events import SimulatedEvent
-    from effactor_interpreters.simulation.faults.events import FaultEvent
 
 _LOWEST_RATE: Final = 2
 _HIGHEST_RATE: Final = 30

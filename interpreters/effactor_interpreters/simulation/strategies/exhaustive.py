@@ -1,7 +1,5 @@
 """The strategy `exhaustive`: a depth-first search of all schedules."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, override
 
 from effactor_interpreters.simulation.choices.script import (

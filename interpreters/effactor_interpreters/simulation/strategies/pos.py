@@ -11,15 +11,17 @@ keep their priorities. One of them then waits for n others with a probability of
 of them drew again after each step, that would be 1 / 2**n.
 """
 
-from __future__ import annotations
-
 import random
+from collections.abc import Callable, Sequence
 from itertools import takewhile
 from math import inf
 from operator import attrgetter
-from typing import TYPE_CHECKING, Final, override
+from typing import Final, override
 
 from effactor_interpreters.simulation.choices.ranking import FEW_OPTIONS, KEPT_KINDS, RankedOptions
+from effactor_interpreters.simulation.choices.script import (
+    Chooser,
+)
 from effactor_interpreters.simulation.events.events import (
     SCENARIO,
     Arrival,
@@ -28,14 +30,6 @@ from effactor_interpreters.simulation.events.events import (
     TakingFromInbox,
 )
 from effactor_interpreters.simulation.strategies.sampling import Sampling
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-
-    from effactor_interpreters.simulation.choices.script import (
-        Chooser,
-    )
-
 
 REDRAW_AFTER_CHOICES: Final = 500
 """All priorities are redrawn after this many choices, so that no event starves."""

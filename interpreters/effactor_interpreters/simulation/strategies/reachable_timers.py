@@ -8,26 +8,20 @@ number of runs grows with the longest workflow, and not with the number of workf
 timeout in each run, which needs a run for each ask of the whole test.
 """
 
-from __future__ import annotations
-
 from collections import Counter
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from effactor_interpreters.fibers.synchronous import SECOND
-from effactor_interpreters.simulation.events.events import Firing
-from effactor_interpreters.simulation.events.timers import is_timeout
+from effactor_interpreters.simulation.events.events import Firing, SimulatedEvent
+from effactor_interpreters.simulation.events.timers import SimulatedTimer, is_timeout
 from effactor_interpreters.simulation.workflows.steering import keeps_time_from_passing
-from effactor_interpreters.simulation.workflows.tracking import routes_of
-
-if TYPE_CHECKING:
-    from effactor_interpreters.simulation.events.events import SimulatedEvent
-    from effactor_interpreters.simulation.events.timers import SimulatedTimer
-    from effactor_interpreters.simulation.workflows.tracking import (
-        Wait,
-        Workflow,
-        WorkflowTracker,
-        YieldPoint,
-    )
+from effactor_interpreters.simulation.workflows.tracking import (
+    Wait,
+    Workflow,
+    WorkflowTracker,
+    YieldPoint,
+    routes_of,
+)
 
 _MAX_INSPECTED_TIMERS: Final = 200
 """How many timers we look at in one step, so that the cost of a step is bounded."""

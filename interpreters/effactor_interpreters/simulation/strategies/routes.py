@@ -4,20 +4,19 @@ The *route* of a workflow is the list of its yield points in one run. From all r
 learns where a workflow can pause, which pauses block others, and which branches are rare.
 """
 
-from __future__ import annotations
-
 from collections import Counter
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 from itertools import pairwise, zip_longest
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from effactor_interpreters.simulation.workflows.lineage import TEST
-from effactor_interpreters.simulation.workflows.tracking import routes_of
-
-if TYPE_CHECKING:
-    from collections.abc import Collection, Sequence
-
-    from effactor_interpreters.simulation.workflows.tracking import Wait, Workflow, YieldPoint
+from effactor_interpreters.simulation.workflows.tracking import (
+    Wait,
+    Workflow,
+    YieldPoint,
+    routes_of,
+)
 
 _RARE_BRANCH_SHARE: Final = 0.5
 """A branch is rare if at most this fraction of the runs that reached it have taken it."""

@@ -1,7 +1,6 @@
 """`Sampling`, the base class of the random strategies, and the strategy `random`."""
 
-from __future__ import annotations
-
+from collections.abc import Sequence
 from typing import TYPE_CHECKING, override
 
 from effactor_interpreters.simulation.choices.script import (
@@ -12,8 +11,6 @@ from effactor_interpreters.simulation.choices.script import (
 from effactor_interpreters.simulation.strategies.strategy import Proposal, Strategy
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
-
     from effactor_interpreters.simulation.scenario.recording import RecordedChoices
 
 

@@ -12,11 +12,10 @@ A wrong guess here makes the search weaker, but never changes what a run may do.
 have their own rule in `reports.ticks`, which reads the trace of a failing run.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
+from collections.abc import Sequence
 from functools import cached_property
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from effactor_interpreters.fibers.synchronous import SECOND
 from effactor_interpreters.fibers.timer_labels import stable_label
@@ -24,20 +23,16 @@ from effactor_interpreters.simulation.choices.script import unnumbered, without_
 from effactor_interpreters.simulation.events.events import (
     Firing,
     Return,
+    SimulatedEvent,
     creating_step,
     creation_number,
 )
 from effactor_interpreters.simulation.events.packets import packet_of
 from effactor_interpreters.simulation.events.replica_paths import unique_path
+from effactor_interpreters.simulation.events.timers import TimerKind
 from effactor_interpreters.simulation.events.turns import Turn
 from effactor_interpreters.simulation.stepping.simulated_world import running_world
 from effactor_interpreters.simulation.workflows.tracking import type_of
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from effactor_interpreters.simulation.events.events import SimulatedEvent
-    from effactor_interpreters.simulation.events.timers import TimerKind
 
 _FEWEST_TICKS: Final = 3
 """How often something must happen before we consider it periodic."""

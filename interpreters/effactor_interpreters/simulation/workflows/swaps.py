@@ -6,21 +6,13 @@ of schedules (Choi and Zeller, "Isolating Failure-Inducing Thread Schedules", IS
 are yield points, or statements to a database.
 """
 
-from __future__ import annotations
-
+from collections.abc import Callable, Container, Sequence
 from dataclasses import dataclass
 from itertools import chain, islice
-from typing import TYPE_CHECKING, Generic, TypeVar
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Container, Sequence
-
-Step = TypeVar("Step")
-Outcome = TypeVar("Outcome")
 
 
 @dataclass(frozen=True, slots=True)
-class Swap(Generic[Step, Outcome]):
+class Swap[Step, Outcome]:
     """Two steps, in the order that fails, and two runs that differ only in those steps' order."""
 
     earlier: Step
@@ -29,7 +21,7 @@ class Swap(Generic[Step, Outcome]):
     passing: Outcome
 
 
-def deciding_swap(
+def deciding_swap[Step, Outcome](
     order: Sequence[Step],
     moved: Container[Step],
     failing: Outcome,
@@ -68,7 +60,7 @@ def deciding_swap(
     return Swap(earlier, later, failing, passing)
 
 
-def _swaps_to_end(order: Sequence[Step], moved: Container[Step]) -> list[range]:
+def _swaps_to_end[Step](order: Sequence[Step], moved: Container[Step]) -> list[range]:
     """Return the swaps of adjacent steps that bring the steps in *moved* to the end.
 
     Each swap is an index i, which means swapping the steps at i and i + 1. A long run has millions
@@ -83,7 +75,7 @@ def _swaps_to_end(order: Sequence[Step], moved: Container[Step]) -> list[range]:
     return swaps
 
 
-def _swapped(order: Sequence[Step], swaps: Sequence[range], count: int) -> list[Step]:
+def _swapped[Step](order: Sequence[Step], swaps: Sequence[range], count: int) -> list[Step]:
     """Return *order* after the first *count* swaps."""
     steps = list(order)
     for move in swaps:

@@ -5,8 +5,6 @@ crash sweep does no harm. That includes queries outside of a transaction, since 
 function that writes.
 """
 
-from __future__ import annotations
-
 import re
 from typing import TYPE_CHECKING, Final, Literal, NamedTuple
 

@@ -5,15 +5,13 @@ schedule. So a key only counts the events of one source and fiber, and never use
 `events`.
 """
 
-from __future__ import annotations
-
 import sys
 from typing import TYPE_CHECKING, Final
 
+from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.fibers.synchronous import SECOND
 
 if TYPE_CHECKING:
-    from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.simulation.events.events import Key
 
 _RENEWED_UNTIL: Final = 60 * SECOND

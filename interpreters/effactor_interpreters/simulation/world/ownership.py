@@ -19,26 +19,21 @@ Rejected:
   each thing needs both owners. Only the code that ends threads, sockets and transactions is shared.
 """
 
-from __future__ import annotations
-
+from collections.abc import Callable, Iterable
+from contextvars import Context
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar, final, override
+from typing import TYPE_CHECKING, Any, NamedTuple, final, override
 
 from effactor_interpreters.runtime.actors.router import Routee
 from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.parts import Part
+from effactor_interpreters.runtime.state.system import System
 from effactor_interpreters.simulation.events.events import SCENARIO
 from effactor_interpreters.simulation.events.replica_paths import path_in
 from effactor_interpreters.simulation.internals.owner import Owner, RunningCallback
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
-    from contextvars import Context
-
-    from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.simulation.world.participants import Participants
-
-A = TypeVar("A")
 
 
 class _Address(NamedTuple):
@@ -134,7 +129,7 @@ class Ownership:
             self._living[address] = [Owner(_path_of(cell), self.running_callback)]
         return self._living[address][-1]
 
-    def call_constructor(
+    def call_constructor[A](
         self, system: System, variables: Context, function: Callable[..., A], *args: Any
     ) -> A:
         """Create an actor with *function*, so that the actor owns what its constructor starts."""

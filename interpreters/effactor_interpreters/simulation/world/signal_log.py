@@ -8,21 +8,15 @@ only at the end, when we know its receipt. The arrow of a dead letter points to 
 inbox.
 """
 
-from __future__ import annotations
-
+from collections.abc import Callable
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, NamedTuple, final, override
+from typing import Any, NamedTuple, final, override
 
 from effactor._internal.canonical import canonical
 from effactor._internal.quoting import quoted_name
 from effactor.programs._names import brief
-from effactor.programs._signals import is_reserved
+from effactor.programs._signals import Signal, is_reserved
 from effactor.traces._record import TraceRecord
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor.programs._signals import Signal
 
 
 class Moment(NamedTuple):

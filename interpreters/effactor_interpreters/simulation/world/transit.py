@@ -15,8 +15,7 @@ Rejected:
   `max_delay` on those timers.
 """
 
-from __future__ import annotations
-
+from collections.abc import Callable, Hashable
 from heapq import heappop, heappush
 from itertools import count
 from typing import TYPE_CHECKING, Final, NamedTuple, final
@@ -24,8 +23,6 @@ from typing import TYPE_CHECKING, Final, NamedTuple, final
 from effactor_interpreters.fibers.synchronous import SECOND
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Hashable
-
     from effactor_interpreters.simulation.choices.conditions import Latency
     from effactor_interpreters.simulation.events.events import Key
     from effactor_interpreters.simulation.world.clock import VirtualClock

@@ -19,23 +19,24 @@ Invariants:
   a count, we ignore it. Otherwise its entries are not delivered, and `list_entries` shows them.
 """
 
-from __future__ import annotations
-
+from collections.abc import Sequence
 from hashlib import blake2b
 from itertools import chain
-from typing import TYPE_CHECKING, Final, Literal, NamedTuple, TypeAlias
+from typing import Final, Literal, NamedTuple, TypeAlias
 
 from effactor_interpreters.storage.outbox.message_secrets import without_secrets
 from effactor_interpreters.storage.outbox.needs import Need, is_need
 from effactor_interpreters.storage.outbox.track_keys import backlog_name, texts_to_store
-from effactor_interpreters.storage.transactions import as_key, as_text, execute, execute_many
+from effactor_interpreters.storage.transactions import (
+    Row,
+    Transaction,
+    as_key,
+    as_text,
+    execute,
+    execute_many,
+)
 
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from effactor_interpreters.storage.transactions import Row, Transaction
-
-EntryState: TypeAlias = Literal["waiting", "set_aside"]
+EntryState: TypeAlias = Literal["waiting", "set_aside"]  # noqa: UP040
 
 TIMER_PREFIX: Final = "timer "
 """The `receiver` of a timer is this prefix and the timer's name. See timers.py."""

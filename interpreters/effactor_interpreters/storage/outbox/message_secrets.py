@@ -15,8 +15,6 @@ Invariants:
 Rejected: deriving an id from the contents of a message, which may hold the time of day.
 """
 
-from __future__ import annotations
-
 import re
 from hashlib import blake2b
 from typing import Final, NamedTuple, Protocol

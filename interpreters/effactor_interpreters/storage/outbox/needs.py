@@ -8,8 +8,6 @@ The tracks with one need form a queue, in the order of their `expires`. A poll l
 head of each queue.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from typing import Literal, NamedTuple

@@ -19,23 +19,17 @@ Invariants:
 * As in entries.py, a transaction locks a track's row before it changes the entry.
 """
 
-from __future__ import annotations
-
 import re
 from operator import attrgetter
-from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
+from typing import Final, NamedTuple
 from zlib import crc32
 
 from effactor_interpreters.storage.outbox import entries as outbox
-from effactor_interpreters.storage.outbox.entries import TIMER_PREFIX, OutboxEntry
+from effactor_interpreters.storage.outbox.entries import TIMER_PREFIX, HeldTrack, OutboxEntry
 from effactor_interpreters.storage.outbox.message_secrets import with_secret_of
 from effactor_interpreters.storage.outbox.needs import is_need
 from effactor_interpreters.storage.outbox.track_keys import texts_to_store
-from effactor_interpreters.storage.transactions import as_key, execute, execute_many
-
-if TYPE_CHECKING:
-    from effactor_interpreters.storage.outbox.entries import HeldTrack
-    from effactor_interpreters.storage.transactions import Transaction
+from effactor_interpreters.storage.transactions import Transaction, as_key, execute, execute_many
 
 _ID: Final = re.compile(r"timer-(\w{8})-(\w{0,16})-([0-9a-f]{32})")
 
@@ -161,7 +155,7 @@ class CancelledTimer(NamedTuple):
     name: str
 
 
-TimerChange: TypeAlias = NewTimer | CancelledTimer
+type TimerChange = NewTimer | CancelledTimer
 
 
 def apply(actor: str, version: int, change: TimerChange, now: float) -> Transaction[None]:

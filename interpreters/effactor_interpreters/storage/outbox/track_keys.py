@@ -14,8 +14,6 @@ Invariants:
 Rejected: another index. Building it would block all writers of the outbox.
 """
 
-from __future__ import annotations
-
 import json
 from functools import lru_cache
 from hashlib import sha256

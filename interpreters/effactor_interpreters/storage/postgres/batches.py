@@ -27,26 +27,19 @@ Invariants:
   further batch would waste as much time.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
+from collections.abc import Awaitable, Callable, Coroutine
 from contextlib import suppress
 from contextvars import Context
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, TypeAlias, cast, final
+from typing import Any, Final, Literal, NamedTuple, cast, final
 
 from effactor_interpreters.storage.postgres.lockstep import in_lockstep
-from effactor_interpreters.storage.shareable import Shareable
+from effactor_interpreters.storage.shareable import Key, Kind, Shareable
+from effactor_interpreters.storage.transactions import Transaction
 
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Coroutine
-
-    from effactor._internal.typevars import A
-    from effactor_interpreters.storage.shareable import Key, Kind
-    from effactor_interpreters.storage.transactions import Transaction
-
-Mode: TypeAlias = Literal["read", "unflushed", "statement", "transaction"]
+type Mode = Literal["read", "unflushed", "statement", "transaction"]
 """How a caller's statements are committed. Alone, only a "transaction" has BEGIN and COMMIT."""
 
 MAX_MEMBERS: Final = 100
@@ -196,7 +189,7 @@ class Batcher:
         self._batches: dict[asyncio.Task[None], Batch] = {}
         self._paused_until = -math.inf  # by the clock of the loop
 
-    async def run(
+    async def run[A](
         self,
         make: Callable[[], Transaction[A]],
         mode: Mode,

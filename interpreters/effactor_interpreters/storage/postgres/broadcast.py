@@ -23,34 +23,27 @@ Rejected:
 * Sending through a pool. Concurrent texts then overtake each other.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 import re
 from contextlib import suppress
+from datetime import datetime
 from functools import partial
 from hashlib import sha256
-from typing import TYPE_CHECKING, Final, NamedTuple, final
+from typing import Final, NamedTuple, final
 from uuid import uuid4
 
 from effactor._internal.arguments import import_optional
-from effactor_interpreters.storage.broadcast import MAX_TEXT
+from effactor_interpreters.storage.broadcast import MAX_TEXT, BroadcastOwner
 from effactor_interpreters.storage.errors import StoreFailed
 from effactor_interpreters.storage.loop_time import Countdown, LoopTimeout
 from effactor_interpreters.storage.postgres.connector import Connector
 from effactor_interpreters.storage.postgres.destination import destination_of
 from effactor_interpreters.storage.postgres.driver import STATEMENT_TIMEOUT, reason_of
-from effactor_interpreters.storage.postgres.pool import ConnectionPool
+from effactor_interpreters.storage.postgres.pool import AsyncpgConnection, ConnectionPool
 from effactor_interpreters.storage.postgres.sessions import AS_LOGIN_ROLE
 from effactor_interpreters.storage.postgres.sqlstates import READ_ONLY, sqlstate_of
 from effactor_interpreters.storage.postgres.url import PostgresUrl
-
-if TYPE_CHECKING:
-    from datetime import datetime
-
-    from effactor_interpreters.storage.broadcast import BroadcastOwner
-    from effactor_interpreters.storage.postgres.pool import AsyncpgConnection
 
 # These are all in seconds.
 PING_INTERVAL: Final = 2.0

@@ -14,9 +14,8 @@ Invariants:
   server that is starting or shutting down is skipped.
 """
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Awaitable, Callable
 from typing import TYPE_CHECKING, Final, NamedTuple, final
 from urllib.parse import quote, urlencode
 
@@ -24,8 +23,6 @@ from effactor_interpreters.storage.loop_time import LoopTimeout
 from effactor_interpreters.storage.postgres.options import OPTIONS
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
-
     from effactor_interpreters.storage.postgres.destination import Destination, Host
     from effactor_interpreters.storage.postgres.pool import AsyncpgConnection
 

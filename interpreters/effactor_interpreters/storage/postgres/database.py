@@ -24,14 +24,13 @@ Invariants:
 * No message shows the password: see url.py.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 import time
+from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, Final, TypeVar, final
+from typing import TYPE_CHECKING, Final, final
 from weakref import WeakSet
 
 from effactor._internal.arguments import import_optional
@@ -46,7 +45,7 @@ from effactor_interpreters.storage.database import (
 from effactor_interpreters.storage.errors import StoreFailed
 from effactor_interpreters.storage.loop_time import Countdown, LoopTimeout
 from effactor_interpreters.storage.postgres import driver
-from effactor_interpreters.storage.postgres.batches import Batcher
+from effactor_interpreters.storage.postgres.batches import Batch, Batcher, Mode
 from effactor_interpreters.storage.postgres.connector import Connector
 from effactor_interpreters.storage.postgres.destination import destination_of
 from effactor_interpreters.storage.postgres.driver import (
@@ -56,7 +55,7 @@ from effactor_interpreters.storage.postgres.driver import (
     run_statements,
 )
 from effactor_interpreters.storage.postgres.hints import NotifyHints
-from effactor_interpreters.storage.postgres.pool import ConnectionPool
+from effactor_interpreters.storage.postgres.pool import AsyncpgConnection, ConnectionPool
 from effactor_interpreters.storage.postgres.server_clock import ServerClock
 from effactor_interpreters.storage.postgres.sessions import (
     WAIT_FOR_DISK,
@@ -76,17 +75,11 @@ from effactor_interpreters.storage.postgres.sqlstates import (
 )
 from effactor_interpreters.storage.postgres.tables import Tables, read_identity
 from effactor_interpreters.storage.postgres.url import PostgresUrl
-from effactor_interpreters.storage.transactions import execute
+from effactor_interpreters.storage.transactions import Transaction, execute
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor_interpreters.storage.postgres.batches import Batch, Mode
-    from effactor_interpreters.storage.postgres.pool import AsyncpgConnection
-    from effactor_interpreters.storage.transactions import Transaction
     from effactor_interpreters.storage.user_connections import UserConnection
 
-A = TypeVar("A")
 
 # The seconds after which the server ends a transaction's wait for a lock. This only matters if
 # we have not terminated the session, because our process has died or our role may not do that.
@@ -208,7 +201,7 @@ class PostgresDatabase:
         """Apply the missing migration statements, each in its own transaction."""
         await self._tables.migrate()
 
-    async def _read_unchecked(self, make: Callable[[], Transaction[A]]) -> A:
+    async def _read_unchecked[A](self, make: Callable[[], Transaction[A]]) -> A:
         result = await self._transact(make, is_repeatable=True)
         self._has_reached_server = True
         return result
@@ -245,13 +238,13 @@ class PostgresDatabase:
         server_time = self._clock.now()
         return process_time if server_time is None else server_time
 
-    async def read(self, make: Callable[[], Transaction[A]]) -> A:
+    async def read[A](self, make: Callable[[], Transaction[A]]) -> A:
         """Run read-only statements."""
         if self._tables.identity is None:
             await self._tables.check()
         return await self._transact(make, is_repeatable=True)
 
-    async def write(
+    async def write[A](
         self,
         make: Callable[[], Transaction[A]],
         *,
@@ -264,7 +257,7 @@ class PostgresDatabase:
         mode: Mode = "statement" if is_one_statement else "transaction"
         return await self._transact(make, mode, is_repeatable=is_repeatable)
 
-    async def write_unflushed(
+    async def write_unflushed[A](
         self, make: Callable[[], Transaction[A]], *, is_urgent: bool = False
     ) -> A:
         """Run statements that commit one by one; see `Database.write_unflushed`."""
@@ -276,7 +269,7 @@ class PostgresDatabase:
                 return await transact(pool=self._urgent_pool, waits_for_room=False)
         return await transact()
 
-    async def write_on(
+    async def write_on[A](
         self,
         pool: ConnectionPool,
         make: Callable[[], Transaction[A]],
@@ -297,7 +290,7 @@ class PostgresDatabase:
             waits_for_room=waits_for_room,
         )
 
-    async def write_within(
+    async def write_within[A](
         self, connection: UserConnection, make: Callable[[], Transaction[A]]
     ) -> A:
         """Run our statements inside the transaction that is open on a user's connection.
@@ -321,7 +314,7 @@ class PostgresDatabase:
             raise StoreFailed(self.path, self._tables.migration_advice())
         raise self._other_tables()
 
-    def _in_these_tables(self, transaction: Transaction[A]) -> Transaction[A]:
+    def _in_these_tables[A](self, transaction: Transaction[A]) -> Transaction[A]:
         rows = yield from execute("SELECT identity FROM effactor_format")
         if [identity for [identity] in rows] != [self._tables.identity]:
             raise self._other_tables()
@@ -332,7 +325,7 @@ class PostgresDatabase:
             f"connection does not lead to the tables of {self.path}; connect it to that database"
         )
 
-    async def _transact(
+    async def _transact[A](
         self,
         make: Callable[[], Transaction[A]],
         mode: Mode = "read",
@@ -417,7 +410,7 @@ class PostgresDatabase:
         else:
             batch.succeed(results)
 
-    async def _attempt(
+    async def _attempt[A](
         self,
         pool: ConnectionPool,
         make: Callable[[], Transaction[A]],

@@ -8,24 +8,18 @@ Rejected: handing the URL to asyncpg. It prefers the part before the `?` to an o
 empty path for a name, and ignores `PGSERVICE` and a missing service. So it reaches other databases.
 """
 
-from __future__ import annotations
-
 import getpass
 import os
 import ssl
 import sys
+from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import TYPE_CHECKING, Final, NamedTuple, final
+from typing import Final, NamedTuple, final
 
 from effactor_interpreters.storage.postgres.options import OPTIONS, check_option
-from effactor_interpreters.storage.postgres.url import host_entries
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from effactor_interpreters.storage.postgres.url import PostgresUrl
+from effactor_interpreters.storage.postgres.url import PostgresUrl, host_entries
 
 DEFAULT_PORT: Final = "5432"
 

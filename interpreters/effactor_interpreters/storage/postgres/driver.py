@@ -3,13 +3,12 @@
 Each error becomes a `DriverError`, which says whether a retry can help and how to fix the problem.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Final, TypeVar
+from collections.abc import Awaitable, Sequence
+from typing import Final
 
 from effactor_interpreters.storage.database import LACKS_CHARACTER
 from effactor_interpreters.storage.loop_time import LoopTimeout
-from effactor_interpreters.storage.postgres.pool import TOO_MANY_CONNECTIONS
+from effactor_interpreters.storage.postgres.pool import TOO_MANY_CONNECTIONS, AsyncpgConnection
 from effactor_interpreters.storage.postgres.schema import in_schema
 from effactor_interpreters.storage.postgres.sqlstates import (
     CONNECTION_ENDED,
@@ -21,14 +20,7 @@ from effactor_interpreters.storage.postgres.sqlstates import (
     sqlstate_of,
 )
 from effactor_interpreters.storage.postgres.url import DEFAULT_POOL_SIZE
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Sequence
-
-    from effactor_interpreters.storage.postgres.pool import AsyncpgConnection
-    from effactor_interpreters.storage.transactions import Row, Statement, Transaction
-
-A = TypeVar("A")
+from effactor_interpreters.storage.transactions import Row, Statement, Transaction
 
 STATEMENT_TIMEOUT: Final = 10.0
 """The time limit in seconds for one statement, and also for retrying a transaction."""
@@ -111,7 +103,7 @@ async def run_command(connection: AsyncpgConnection, sql: str, *, is_commit: boo
         raise DriverError(error, is_commit=is_commit) from None
 
 
-async def run_statements(
+async def run_statements[A](
     connection: AsyncpgConnection,
     schema: str,
     transaction: Transaction[A],
@@ -133,7 +125,7 @@ async def run_statements(
         return result
 
 
-async def in_time_of_batch(statements: Awaitable[A]) -> A:
+async def in_time_of_batch[A](statements: Awaitable[A]) -> A:
     """Await all statements of a batch, but only for half of the time limit of one statement.
 
     If no connection is released for a whole time limit, the callers that queue for one conclude

@@ -5,24 +5,18 @@ so `PostgresDatabase` looks at both places. These are the rules of `_parse_conne
 https://github.com/MagicStack/asyncpg/blob/v0.32.0/asyncpg/connect_utils.py
 """
 
-from __future__ import annotations
-
 import getpass
 import os
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 from effactor_interpreters.storage.postgres.destination import (
     DEFAULT_PORT,
+    Destination,
     completed,
     read_service,
     user_service_file,
 )
-from effactor_interpreters.storage.postgres.url import host_entries
-
-if TYPE_CHECKING:
-    from effactor_interpreters.storage.postgres.destination import Destination
-    from effactor_interpreters.storage.postgres.url import PostgresUrl
+from effactor_interpreters.storage.postgres.url import PostgresUrl, host_entries
 
 
 def earlier_destination(url: PostgresUrl, destination: Destination) -> Destination | None:

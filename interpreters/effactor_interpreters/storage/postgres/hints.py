@@ -8,9 +8,8 @@ The listening connection is otherwise idle, so it also runs the checks that must
 connection of the pool. A check that gets no answer replaces it, as it must be after a failover.
 """
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from contextvars import Context
 from functools import partial
@@ -18,15 +17,12 @@ from itertools import islice
 from typing import TYPE_CHECKING, Final, final, override
 from uuid import uuid4
 
-from effactor_interpreters.storage.database import Hints
+from effactor_interpreters.storage.database import Database, Hints
 from effactor_interpreters.storage.errors import StoreFailed
 from effactor_interpreters.storage.loop_time import LoopTimeout
 from effactor_interpreters.storage.transactions import execute
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
-
-    from effactor_interpreters.storage.database import Database
     from effactor_interpreters.storage.postgres.pool import AsyncpgConnection, ConnectionPool
 
 _CHANNEL: Final = "effactor"

@@ -25,21 +25,14 @@ Rejected:
   the order of a subquery's rows survives.
 """
 
-from __future__ import annotations
-
 import re
+from collections.abc import Mapping, Sequence
 from functools import cache
-from typing import TYPE_CHECKING, Final, TypeAlias
+from typing import Final
 
-from effactor_interpreters.storage.transactions import execute_many
+from effactor_interpreters.storage.transactions import Row, Statement, Transaction, execute_many
 
-if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
-
-    from effactor._internal.typevars import A
-    from effactor_interpreters.storage.transactions import Row, Statement, Transaction
-
-_Group: TypeAlias = "dict[int, Statement]"
+type _Group = dict[int, Statement]
 """Statements with the same SQL, by the numbers of their members."""
 
 _AFTER_NEIGHBORS: Final = "{AFTER_NEIGHBORS}"
@@ -48,7 +41,7 @@ _ENDS_OF_COLUMNS: Final = ("FROM", "WHERE", "GROUP", "ORDER", "LIMIT")
 _TOKEN: Final = re.compile(r"'[^']*'|[()]|\w+")  # a string, a parenthesis or a word
 
 
-def in_lockstep(members: Sequence[Transaction[A]]) -> Transaction[list[A]]:
+def in_lockstep[A](members: Sequence[Transaction[A]]) -> Transaction[list[A]]:
     """Run all *members*, and return their results in order. If one of them raises, so does this."""
     results: dict[int, A] = {}
     waiting: dict[str, _Group] = {}

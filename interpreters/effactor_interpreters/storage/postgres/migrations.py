@@ -16,8 +16,6 @@ Rejected: one transaction for each migration. It would hold one table while it w
 and so deadlock with busy workers, which lock the tables in a different order.
 """
 
-from __future__ import annotations
-
 from textwrap import indent
 from typing import Final
 

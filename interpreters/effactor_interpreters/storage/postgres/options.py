@@ -8,8 +8,6 @@ asyncpg knows only some of them, and would send the others to the server as sett
 protects the connection is never dropped: if asyncpg lacks it, we refuse it.
 """
 
-from __future__ import annotations
-
 import re
 from typing import Final, NamedTuple
 

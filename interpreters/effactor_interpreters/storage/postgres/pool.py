@@ -21,23 +21,18 @@ each caller, and starts a task and a timer for each release:
 https://github.com/MagicStack/asyncpg/blob/v0.32.0/asyncpg/pool.py
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections import deque
-from contextlib import suppress
+from collections.abc import Awaitable, Callable, Sequence
+from contextlib import AbstractAsyncContextManager, suppress
 from contextvars import Context
 from typing import TYPE_CHECKING, Final, NamedTuple, Protocol, final
 
-from effactor._internal.typevars import A
 from effactor_interpreters.storage.forks import never_finalize, watch_forks
 from effactor_interpreters.storage.loop_time import LoopTimeout
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Sequence
-    from contextlib import AbstractAsyncContextManager
-
     from effactor_interpreters.storage.transactions import Row
 
 TOO_MANY_CONNECTIONS: Final = "53300"
@@ -331,7 +326,7 @@ class ConnectionPool:
             _terminate(self._idle.popleft().connection)
 
 
-def _wake_first(turns: deque[asyncio.Future[A]], value: A) -> bool:
+def _wake_first[A](turns: deque[asyncio.Future[A]], value: A) -> bool:
     """Give *value* to the first task that still waits. Return False if there is none."""
     while turns:
         turn = turns.popleft()

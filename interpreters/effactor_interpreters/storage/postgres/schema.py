@@ -7,8 +7,6 @@ Rejected: finding our tables through `search_path`. A pooler does not preserve i
 connection we would have to change and restore it.
 """
 
-from __future__ import annotations
-
 import re
 from functools import lru_cache
 from typing import Final

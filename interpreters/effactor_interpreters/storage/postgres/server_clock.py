@@ -8,8 +8,6 @@ and for when to poll. The statements that set and claim a timer read the server'
 because a timer must never ring early.
 """
 
-from __future__ import annotations
-
 import time
 from typing import final
 

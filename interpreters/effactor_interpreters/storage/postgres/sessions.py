@@ -29,20 +29,16 @@ Rejected:
   https://github.com/pgbouncer/pgbouncer/pull/846
 """
 
-from __future__ import annotations
-
 import time
+from collections.abc import Sequence
 from typing import TYPE_CHECKING, Final, NamedTuple, final
 from uuid import uuid4
 from weakref import WeakKeyDictionary
 
-from effactor_interpreters.storage.transactions import execute
+from effactor_interpreters.storage.transactions import Transaction, execute
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
-
     from effactor_interpreters.storage.postgres.pool import AsyncpgConnection
-    from effactor_interpreters.storage.transactions import Transaction
 
 # For how many seconds we look for an abandoned session. Its statement may still have been on the
 # way when we first looked.

@@ -1,7 +1,5 @@
 """The SQLSTATE error codes that we tell apart, and how to find the code in a driver's error."""
 
-from __future__ import annotations
-
 from typing import Final, cast
 
 NO_TABLE: Final = "42P01"

@@ -6,14 +6,14 @@ Invariants:
   we know that it has none: see earlier_address.py.
 """
 
-from __future__ import annotations
-
+from collections.abc import Awaitable, Callable
 from functools import partial
-from typing import TYPE_CHECKING, Final, Protocol, TypeVar, final
+from typing import Final, Protocol, final
 
 from effactor_interpreters.storage.errors import StoreFailed
 from effactor_interpreters.storage.postgres import driver
 from effactor_interpreters.storage.postgres.connector import Connector
+from effactor_interpreters.storage.postgres.destination import Destination
 from effactor_interpreters.storage.postgres.driver import DriverError, run_statements
 from effactor_interpreters.storage.postgres.earlier_address import earlier_destination
 from effactor_interpreters.storage.postgres.migrations import (
@@ -21,8 +21,10 @@ from effactor_interpreters.storage.postgres.migrations import (
     script_to_apply,
     script_to_create,
 )
+from effactor_interpreters.storage.postgres.pool import AsyncpgConnection
 from effactor_interpreters.storage.postgres.schema import migrations_command
 from effactor_interpreters.storage.postgres.sqlstates import NO_COLUMN, NO_DATABASE, NO_TABLE
+from effactor_interpreters.storage.postgres.url import PostgresUrl
 from effactor_interpreters.storage.schema import (
     REQUIRED_COLUMN,
     check_format,
@@ -30,17 +32,7 @@ from effactor_interpreters.storage.schema import (
     not_migrated_message,
     too_old_message,
 )
-from effactor_interpreters.storage.transactions import execute
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
-
-    from effactor_interpreters.storage.postgres.destination import Destination
-    from effactor_interpreters.storage.postgres.pool import AsyncpgConnection
-    from effactor_interpreters.storage.postgres.url import PostgresUrl
-    from effactor_interpreters.storage.transactions import Transaction
-
-A = TypeVar("A")
+from effactor_interpreters.storage.transactions import Transaction, execute
 
 # Query the catalog directly. `to_regclass()` may answer from a cache that was filled before we
 # acquired a lock. This statement runs before a migration, perhaps with the rights of an
@@ -62,7 +54,7 @@ _READ_FORMAT: Final = (
 
 
 class _Read(Protocol):
-    async def __call__(self, make: Callable[[], Transaction[A]], /) -> A: ...
+    async def __call__[A](self, make: Callable[[], Transaction[A]], /) -> A: ...
 
 
 @final

@@ -12,8 +12,6 @@ Invariants:
   mistaken for one of them, the URL is refused and not shown.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass, field
 from typing import Final, NamedTuple, Self, final

@@ -4,8 +4,6 @@ Rejected: `run_in_executor`. Its second future and its locks cost a seventh of t
 a durable step.
 """
 
-from __future__ import annotations
-
 import asyncio
 import weakref
 from contextlib import suppress

@@ -19,20 +19,19 @@ Rejected: running the statements in the thread, too. Each of them would wait for
 5 ms on a busy loop.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os
 import re
 import sqlite3
 import time
+from collections.abc import Callable
 from contextlib import closing, suppress
 from contextvars import Context
 from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final, Generic, TypeVar
+from typing import Any, Final
 
 from effactor_interpreters.storage.database import POLL_INTERVAL, Hints
 from effactor_interpreters.storage.errors import StoreFailed
@@ -57,14 +56,7 @@ from effactor_interpreters.storage.sqlite.files import (
     refuse_if_inherited,
     retry_while_locked,
 )
-from effactor_interpreters.storage.transactions import execute, for_sqlite
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor_interpreters.storage.transactions import Transaction
-
-A = TypeVar("A")
+from effactor_interpreters.storage.transactions import Transaction, execute, for_sqlite
 
 LOCK_TIMEOUT: Final = 30.0
 """Seconds to wait for a process that has locked the file."""
@@ -88,7 +80,7 @@ FROM pragma_application_id, pragma_user_version
 
 
 @dataclass(slots=True)
-class _WaitingCall(Generic[A]):
+class _WaitingCall[A]:
     """A queued `transact` call. Its outcome is held here until its batch has been committed."""
 
     function: Callable[[sqlite3.Connection], A]
@@ -291,11 +283,11 @@ class SqliteDatabase:
         """Return *process_time*, because the processes that share a file also share a clock."""
         return process_time
 
-    async def read(self, make: Callable[[], Transaction[A]]) -> A:
+    async def read[A](self, make: Callable[[], Transaction[A]]) -> A:
         """Run read-only statements."""
         return await self.transact(partial(run_transaction, make), writes=False)
 
-    async def write(
+    async def write[A](
         self,
         make: Callable[[], Transaction[A]],
         *,
@@ -305,7 +297,7 @@ class SqliteDatabase:
         """Run a transaction. The options of `Database.write` make no difference for a file."""
         return await self.transact(partial(run_transaction, make))
 
-    async def write_unflushed(
+    async def write_unflushed[A](
         self, make: Callable[[], Transaction[A]], *, is_urgent: bool = False
     ) -> A:
         """Run a transaction without waiting for the disk."""
@@ -315,7 +307,7 @@ class SqliteDatabase:
             return await self.transact(function, writes=False)
         return await self._enqueue(function, writes=True, flushes=False)
 
-    async def transact(
+    async def transact[A](
         self, function: Callable[[sqlite3.Connection], A], *, writes: bool = True
     ) -> A:
         """Run *function* as a transaction, and return its result once its changes are on disk.
@@ -325,7 +317,7 @@ class SqliteDatabase:
         """
         return await self._enqueue(function, writes=writes, flushes=writes)
 
-    def _enqueue(
+    def _enqueue[A](
         self, function: Callable[[sqlite3.Connection], A], *, writes: bool, flushes: bool
     ) -> asyncio.Future[A]:
         refuse_if_inherited(self._location)
@@ -335,7 +327,7 @@ class SqliteDatabase:
             self._writer = asyncio.create_task(self._write_batches(), context=Context())
         return future
 
-    def apply(self, function: Callable[[sqlite3.Connection], A]) -> A:
+    def apply[A](self, function: Callable[[sqlite3.Connection], A]) -> A:
         """Call *function* immediately, inside a savepoint that is rolled back if it raises."""
         refuse_if_inherited(self._location)
         connection = self._ensure_connection()
@@ -453,7 +445,7 @@ def _identity() -> Transaction[str]:
     return str(identity)
 
 
-def run_transaction(make: Callable[[], Transaction[A]], connection: sqlite3.Connection) -> A:
+def run_transaction[A](make: Callable[[], Transaction[A]], connection: sqlite3.Connection) -> A:
     """Run the statements of a transaction, and return its result."""
     transaction = make()
     try:

@@ -17,23 +17,17 @@ See "Posix Advisory Locking" in:
 https://github.com/sqlite/sqlite/blob/003737d1dcaf65d76c5537af46da942065c8b959/src/os_unix.c
 """
 
-from __future__ import annotations
-
 import os
 import sqlite3
 import stat
 import threading
 import time
+from collections.abc import Callable
 from contextlib import suppress
-from typing import TYPE_CHECKING, Final, TypeVar, override
+from typing import Final, override
 
 from effactor_interpreters.storage.errors import StoreFailed
 from effactor_interpreters.storage.forks import never_finalize, watch_forks
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-A = TypeVar("A")
 
 IN_MEMORY: Final = ":memory:"
 # `effactor move` appends these to the name of a file: for the file itself, and for the note that is
@@ -187,7 +181,7 @@ def is_inherited(path: str) -> bool:
     return path in _process.inherited_paths
 
 
-def retry_while_locked(action: Callable[[], A], timeout: float) -> A:
+def retry_while_locked[A](action: Callable[[], A], timeout: float) -> A:
     """Retry *action* for up to *timeout* seconds while the database is locked. This blocks.
 
     SQLite's own busy timeout is not enough. SQLite fails immediately if waiting could deadlock,

@@ -58,8 +58,6 @@ in an `object_hook` of `json` (it works from the inside out, so it cannot know t
 or that it belongs to a field which this release ignores).
 """
 
-from __future__ import annotations
-
 from effactor_interpreters.storage.values.aliases import shares_mutable_part
 from effactor_interpreters.storage.values.class_names import is_loaded, unloaded_modules
 from effactor_interpreters.storage.values.digests import is_same_digest

@@ -7,21 +7,17 @@ Invariant: we look into containers and into instances of the user's classes. We 
 other objects of the standard library or of the runtime, which lead to all of the process.
 """
 
-from __future__ import annotations
-
 import gc
 import sys
 from collections import ChainMap, UserDict, UserList, deque
+from collections.abc import Iterator
 from functools import lru_cache
 from itertools import compress
 from types import MappingProxyType, SimpleNamespace
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 from effactor._internal.standard_types import FROZENDICT
 from effactor_interpreters.storage.values.snapshots import is_leaf
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
 
 _FROZEN_CONTAINERS: Final = (tuple, frozenset, *([] if FROZENDICT is None else [FROZENDICT]))
 _CONTAINERS: Final = (

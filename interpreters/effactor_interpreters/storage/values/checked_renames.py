@@ -1,7 +1,5 @@
 """Checks the argument `renames=`, and finds the class that each entry for a field names."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import Any, Final, NoReturn, cast

@@ -12,8 +12,6 @@ is treated as having no name (see `exception_classes`), so that a release or a p
 the class can still read the exception.
 """
 
-from __future__ import annotations
-
 import re
 import sys
 from collections.abc import Collection, Iterator, Mapping

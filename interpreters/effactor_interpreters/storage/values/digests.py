@@ -30,11 +30,10 @@ Rejected: the attributes of a registered value. They may contain a nonce too. An
 can be guessed from its hash, but not from its ciphertext.
 """
 
-from __future__ import annotations
-
 import inspect
 import sys
 from collections import Counter, defaultdict
+from collections.abc import Callable
 from datetime import datetime, time
 from enum import Enum
 from functools import cached_property, lru_cache, partial
@@ -48,14 +47,16 @@ from effactor._internal.fields import fields, names_of
 from effactor._internal.quoting import class_of
 from effactor._internal.sizes import SHORTEST_REPEATED_TEXT
 from effactor._internal.standard_types import FROZENDICT
-from effactor._internal.subclasses import as_builtin_value
+from effactor._internal.subclasses import BuiltinBase, as_builtin_value
 from effactor.actors._methods import is_method_message
 from effactor.actors._run_inbox import RunInbox
+from effactor.topics._codecs import Conversion
+from effactor.topics._renames import Renames
 from effactor.topics._topic import Topic
 from effactor_interpreters.storage.values import models
 from effactor_interpreters.storage.values.class_names import declared_name, origin_of
 from effactor_interpreters.storage.values.exception_classes import STORED_VALIDATION, original_of
-from effactor_interpreters.storage.values.forms import SENTINEL_FORM, form_of, simplify_clock
+from effactor_interpreters.storage.values.forms import SENTINEL_FORM, Form, form_of, simplify_clock
 from effactor_interpreters.storage.values.layouts import (
     Layout,
     constant_defaults,
@@ -64,17 +65,9 @@ from effactor_interpreters.storage.values.layouts import (
 )
 from effactor_interpreters.storage.values.members import member_name
 from effactor_interpreters.storage.values.omitted import Omitted
-from effactor_interpreters.storage.values.vocabulary import MAX_DEPTH
+from effactor_interpreters.storage.values.vocabulary import MAX_DEPTH, Vocabulary
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor._internal.subclasses import BuiltinBase
-    from effactor.topics._codecs import Conversion
-    from effactor.topics._renames import Renames
-    from effactor_interpreters.storage.values.forms import Form
-    from effactor_interpreters.storage.values.vocabulary import Vocabulary
-
     Describe = Callable[["Digester", Any], str]
 
 # We measure a value when we have written this many characters. It is less than the repeated parts

@@ -1,16 +1,12 @@
 """Formats stored JSON values like their reprs, without loading any of their classes."""
 
-from __future__ import annotations
-
 import json
 from base64 import b64decode
-from typing import TYPE_CHECKING, Any, Final
+from collections.abc import Iterable
+from typing import Any, Final
 
 from effactor._internal.quoting import class_of, printable
 from effactor_interpreters.storage.values.class_names import GENERIC, UNLISTED, names_in
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
 
 _HIDDEN: Final = "<hidden>"
 # Invalid JSON is shown as raw text. We cut it off at the first of these markers, because secret

@@ -17,28 +17,26 @@ Invariants:
 Rejected: importing the module, because a forged row could then run any module.
 """
 
-from __future__ import annotations
-
 from abc import ABC
+from collections.abc import Iterable
 from functools import lru_cache
-from typing import TYPE_CHECKING, Any, Final, Generic, NamedTuple, cast, override
+from typing import Any, Final, Generic, NamedTuple, cast, override
 from weakref import WeakValueDictionary
 
 from effactor._internal.attributes import SkipInitSubclass, can_be_attribute
+from effactor._internal.declared import DeclaredField
 from effactor._internal.quoting import class_of
-from effactor_interpreters.storage.values.class_names import declared_name, is_always_found
+from effactor_interpreters.storage.values.class_names import (
+    ClassNames,
+    declared_name,
+    is_always_found,
+)
 from effactor_interpreters.storage.values.refusal import (
     MissingClass,
     RefusedPart,
     expect,
     expect_list,
 )
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-
-    from effactor._internal.declared import DeclaredField
-    from effactor_interpreters.storage.values.class_names import ClassNames
 
 # The class that was most recently stored under each name. Several classes can share a name, because
 # a function creates its local classes anew on every call. When decoding, we prefer the class in

@@ -15,10 +15,9 @@ Besides the keys that `objects` describes, an exception's JSON object has these:
 - `"!validation"`: the settings, the errors and a summary of pydantic's `ValidationError`.
 """
 
-from __future__ import annotations
-
 import re
 import traceback
+from collections.abc import Sequence
 from types import WrapperDescriptorType
 from typing import TYPE_CHECKING, Any, Final, cast, final
 
@@ -77,8 +76,6 @@ from effactor_interpreters.storage.values.refusal import (
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
-
     from effactor_interpreters.storage.values.reading import ValueReader
     from effactor_interpreters.storage.values.writing import ValueWriter
 

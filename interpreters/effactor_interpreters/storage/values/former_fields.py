@@ -3,8 +3,6 @@
 `effactor.topics._renames` has the rules, and `objects` describes the state.
 """
 
-from __future__ import annotations
-
 import json
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, NamedTuple

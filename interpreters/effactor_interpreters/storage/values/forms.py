@@ -3,12 +3,11 @@
 Numbers, strings and dicts have a form too, which is used only for values that JSON cannot hold.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import sys
 from base64 import b64decode, b64encode
 from collections import Counter, OrderedDict, defaultdict, deque
+from collections.abc import Callable, Mapping
 from datetime import UTC, date, datetime, time, timedelta, timezone, tzinfo
 from decimal import Decimal
 from fractions import Fraction
@@ -43,8 +42,6 @@ from effactor_interpreters.storage.values.refusal import (
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
-
     from effactor_interpreters.storage.values.reading import ValueReader
 
     Read = Callable[[object, ValueReader], object]

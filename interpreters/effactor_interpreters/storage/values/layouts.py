@@ -4,14 +4,13 @@ A constructor would repeat its validation, conversions and side effects, and cou
 arguments.
 """
 
-from __future__ import annotations
-
 import builtins
+from collections.abc import Callable
 from copy import deepcopy
 from enum import EnumType
 from functools import lru_cache
 from types import FunctionType, MemberDescriptorType
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from effactor._internal.attributes import (
     ATTRS_HASH,
@@ -35,9 +34,6 @@ from effactor._internal.subclasses import (
 )
 from effactor_interpreters.storage.values.forms import FORMS
 from effactor_interpreters.storage.values.refusal import RefusedPart
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 
 class Layout(NamedTuple):

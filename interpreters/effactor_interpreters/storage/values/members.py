@@ -5,8 +5,7 @@ have any name, even that of another member. It is stored as `{"$unlisted shop/Co
 and reading gives the value to the enum again.
 """
 
-from __future__ import annotations
-
+from collections.abc import Callable
 from enum import Enum, Flag
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any
@@ -16,8 +15,6 @@ from effactor_interpreters.storage.values.class_names import UNLISTED, name_from
 from effactor_interpreters.storage.values.refusal import RefusedPart, expect_list
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
     from effactor_interpreters.storage.values.reading import ValueReader
     from effactor_interpreters.storage.values.writing import ValueWriter
 

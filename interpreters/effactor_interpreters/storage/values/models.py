@@ -15,16 +15,16 @@ pydantic is optional, so it is taken from `sys.modules`: if a model exists, pyda
 loaded.
 """
 
-from __future__ import annotations
-
 import json
 import sys
+from collections.abc import Callable, Iterable
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any, Final
 
 from effactor._internal.attributes import members_of
 from effactor._internal.declared import NO_DEFAULT
 from effactor._internal.quoting import class_of
+from effactor_interpreters.storage.values.layouts import Layout
 from effactor_interpreters.storage.values.refusal import (
     RefusedPart,
     expect,
@@ -33,9 +33,6 @@ from effactor_interpreters.storage.values.refusal import (
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
-
-    from effactor_interpreters.storage.values.layouts import Layout
     from effactor_interpreters.storage.values.reading import ValueReader
 
 # The two private names can be removed once pydantic's URL types have public base classes:

@@ -15,8 +15,7 @@ The first character of a key says what it holds:
 - `"!set"`, `"!extra"` and `"!private"`: the rest of a pydantic model.
 """
 
-from __future__ import annotations
-
+from collections.abc import Callable
 from types import NoneType
 from typing import TYPE_CHECKING, Any, Final
 
@@ -43,8 +42,6 @@ from effactor_interpreters.storage.values.refusal import (
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
     from effactor_interpreters.storage.values.reading import ValueReader
     from effactor_interpreters.storage.values.writing import ValueWriter
 

@@ -1,7 +1,5 @@
 """Placeholders for the parts of an exception that could not be stored."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final, NamedTuple, NoReturn, final, override
 
 from effactor._internal.quoting import is_hiding_text

@@ -8,20 +8,15 @@ cache, the writer calls it on a scratch object, and stores what it has set.
 The fields are stored in any case, whatever the two methods do with them.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from types import FunctionType
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from effactor._internal.attributes import attributes_in_state, has_own_method, members_of
 from effactor._internal.declared import NO_DEFAULT
 from effactor._internal.quoting import class_of
-from effactor_interpreters.storage.values.layouts import instance_maker, other_attributes
+from effactor_interpreters.storage.values.layouts import Layout, instance_maker, other_attributes
 from effactor_interpreters.storage.values.refusal import RefusedPart
-
-if TYPE_CHECKING:
-    from effactor_interpreters.storage.values.layouts import Layout
 
 
 def has_own_getstate(cls: Any) -> bool:

@@ -1,13 +1,13 @@
 """`ValueReader` decodes stored JSON data, which may have been tampered with, into a value."""
 
-from __future__ import annotations
-
 import builtins
+from collections.abc import Callable
 from enum import Enum, auto
 from functools import cached_property, lru_cache, partial
 from typing import TYPE_CHECKING, Any, Final, final
 
 from effactor._internal.quoting import class_of, quoted
+from effactor.topics._codecs import Conversion
 from effactor_interpreters.storage.django_databases import where_to_set_option
 from effactor_interpreters.storage.values import models
 from effactor_interpreters.storage.values.class_names import GENERIC, UNLISTED
@@ -28,13 +28,10 @@ from effactor_interpreters.storage.values.refusal import (
     expect_list,
     refusal_of,
 )
+from effactor_interpreters.storage.values.vocabulary import Vocabulary
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor.topics._codecs import Conversion
     from effactor_interpreters.storage.values.forms import Read
-    from effactor_interpreters.storage.values.vocabulary import Vocabulary
 
     ReadState = Callable[[dict[str, object], "ValueReader"], object]
 

@@ -1,12 +1,8 @@
 """`RefusedPart`: reports which part of a value cannot be encoded or decoded, hiding secrets."""
 
-from __future__ import annotations
-
-from typing import Any, NamedTuple, TypeVar, override
+from typing import Any, NamedTuple, override
 
 from effactor._internal.quoting import error_message, one_line, outlined, quoted
-
-T = TypeVar("T")
 
 
 class _Step(NamedTuple):
@@ -115,7 +111,7 @@ def refusal_of(error: Exception) -> RefusedPart:
     return RefusedPart(type(error).__name__, error_message(error))
 
 
-def expect(part: object, cls: type[T]) -> T:
+def expect[T](part: object, cls: type[T]) -> T:
     """Return *part* if its type is exactly *cls*, or raise `RefusedPart`.
 
     Subclasses are rejected because they could override methods.

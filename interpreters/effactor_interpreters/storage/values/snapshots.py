@@ -19,12 +19,11 @@ Rejected: pickling objects too (several times as slow, and a class chooses what 
 comparing encodings (slower still, and an encrypted part differs each time).
 """
 
-from __future__ import annotations
-
 import pickle
 import struct
 import sys
 from collections import Counter, OrderedDict, defaultdict
+from collections.abc import Callable, Mapping
 from datetime import date, datetime, time, timedelta, timezone
 from decimal import Decimal
 from enum import Enum
@@ -39,7 +38,7 @@ from zoneinfo import ZoneInfo
 
 from effactor._internal.attributes import members_of, native_base, slots_of
 from effactor._internal.declared import NO_DEFAULT, declared_fields
-from effactor._internal.quoting import class_of
+from effactor._internal.quoting import SharedObjects, class_of
 from effactor._internal.standard_types import FROZENDICT, SENTINEL
 from effactor._internal.subclasses import builtin_base
 from effactor.actors._ref import ActorRef
@@ -48,10 +47,6 @@ from effactor_interpreters.storage.values.forms import form_of
 from effactor_interpreters.storage.values.layouts import is_struct
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
-
-    from effactor._internal.quoting import SharedObjects
-
     Groups = dict[Any, list[Any]]
     # Takes some objects of one class, and adds their parts to its second argument. To the third it
     # adds whatever else tells such objects apart, such as their lengths.

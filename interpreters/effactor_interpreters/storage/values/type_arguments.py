@@ -19,14 +19,13 @@ Rejected: the arguments as one more key of the state. Earlier releases would ign
 of models would take much longer to read.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import typing
+from collections.abc import Iterator
 from enum import Enum
 from types import GenericAlias, NoneType
-from typing import TYPE_CHECKING, Annotated, Any, Final, Generic, Literal, NamedTuple, final
+from typing import Annotated, Any, Final, Generic, Literal, NamedTuple, final
 from urllib.parse import quote, unquote
 
 from effactor._internal.quoting import class_of
@@ -34,17 +33,13 @@ from effactor._internal.standard_types import is_sentinel
 from effactor.programs._type_hints import format_type
 from effactor_interpreters.storage.values.class_names import (
     GENERIC,
+    ClassNames,
     name_from_tag,
     name_in_tag,
     name_of_variable,
     variable_at,
 )
 from effactor_interpreters.storage.values.refusal import MissingClass, RefusedPart
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from effactor_interpreters.storage.values.class_names import ClassNames
 
 _TOKEN: Final = re.compile(r"[\[\]]|[^\[\],]+")
 _SCALAR: Final = "#"

@@ -1,18 +1,13 @@
 """`Vocabulary`: the classes, registered types and shared objects that stored values can use."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Any, Final, Protocol, final
+from collections.abc import Mapping
+from typing import Any, Final, Protocol, final
 
 from effactor._internal.quoting import SharedObjects
 from effactor._internal.sizes import why_too_large
+from effactor.topics._codecs import Conversion
+from effactor_interpreters.storage.values.class_names import ClassNames
 from effactor_interpreters.storage.values.type_arguments import GenericTags
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from effactor.topics._codecs import Conversion
-    from effactor_interpreters.storage.values.class_names import ClassNames
 
 MAX_BYTES: Final = 1 << 20
 MAX_DEPTH: Final = 100

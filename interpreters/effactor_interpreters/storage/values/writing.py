@@ -13,12 +13,11 @@ what is in them. So it is enough to decode one empty *sample* of each class, and
 Rejected: a list of the types whose decoding cannot fail. Only the reader knows that.
 """
 
-from __future__ import annotations
-
 import gc
 import json
 import math
 import re
+from collections.abc import Callable
 from enum import Enum
 from functools import lru_cache, partial
 from types import CoroutineType, FunctionType, ModuleType
@@ -32,6 +31,7 @@ from effactor._internal.subclasses import as_builtin_value
 from effactor.actors._run_inbox import INBOX_REFUSAL, RunInbox
 from effactor.programs._exits import FailedWith, Succeeded
 from effactor.programs._program import Program
+from effactor.topics._codecs import Conversion
 from effactor_interpreters.storage.django_databases import (
     is_lazy_text,
     is_model_or_queryset,
@@ -39,11 +39,12 @@ from effactor_interpreters.storage.django_databases import (
 )
 from effactor_interpreters.storage.values import models
 from effactor_interpreters.storage.values.exceptions import ExceptionWriter
-from effactor_interpreters.storage.values.forms import FORMS, SENTINEL_FORM, form_of
+from effactor_interpreters.storage.values.forms import FORMS, SENTINEL_FORM, Form, form_of
 from effactor_interpreters.storage.values.layouts import Layout, constant_defaults, layout_of
 from effactor_interpreters.storage.values.members import member_writer
 from effactor_interpreters.storage.values.objects import is_same_data, object_writer
 from effactor_interpreters.storage.values.omitted import Omitted, OmittedError
+from effactor_interpreters.storage.values.reading import ValueReader
 from effactor_interpreters.storage.values.refusal import (
     RefusedPart,
     TooLarge,
@@ -51,16 +52,9 @@ from effactor_interpreters.storage.values.refusal import (
     refusal_of,
 )
 from effactor_interpreters.storage.values.type_arguments import has_type_arguments
-from effactor_interpreters.storage.values.vocabulary import MAX_BYTES, MAX_DEPTH
+from effactor_interpreters.storage.values.vocabulary import MAX_BYTES, MAX_DEPTH, Vocabulary
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor.topics._codecs import Conversion
-    from effactor_interpreters.storage.values.forms import Form
-    from effactor_interpreters.storage.values.reading import ValueReader
-    from effactor_interpreters.storage.values.vocabulary import Vocabulary
-
     Write = Callable[["ValueWriter", Any], object]
 
 to_json: Final = json.JSONEncoder(

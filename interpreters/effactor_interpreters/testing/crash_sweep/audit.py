@@ -16,8 +16,6 @@ memory. And a run that depends on a set's order only gets stuck, with an error t
 cause.
 """
 
-from __future__ import annotations
-
 import builtins
 import datetime as dt
 import os
@@ -25,9 +23,11 @@ import random
 import sys
 import time
 import uuid
+from collections.abc import Generator, Iterator
 from dataclasses import fields, is_dataclass
 from decimal import Decimal
 from pathlib import Path
+from types import FrameType
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast, final
 
 import effactor_interpreters
@@ -50,9 +50,6 @@ from effactor_interpreters.testing.crash_sweep.coverage import ProgramCoverage
 from effactor_interpreters.testing.crash_sweep.hooks import profiled, traced
 
 if TYPE_CHECKING:
-    from collections.abc import Generator, Iterator
-    from types import FrameType
-
     from effactor_interpreters.testing.crash_sweep.history import Generation, TrialHistory
 
 _HASH: Final = hash

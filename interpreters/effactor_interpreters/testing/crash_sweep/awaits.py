@@ -8,22 +8,18 @@ Invariant: the reports do not depend on when the watching has begun. A trial tha
 it later than the trial that has listed the crash points, and must number them in the same way.
 """
 
-from __future__ import annotations
-
 import sys
+from collections.abc import Callable, Generator
 from functools import partial
 from inspect import CO_COROUTINE
 from threading import get_ident
-from typing import TYPE_CHECKING, Final, final
+from types import CodeType, FrameType
+from typing import Final, final
 
 from effactor._internal.context_managers import contextmanager
 from effactor_interpreters.fibers.diagnosis.source_lines import line_of
 from effactor_interpreters.fibers.diagnosis.user_code import EFFACTOR_FOLDERS, is_user_file
 from effactor_interpreters.simulation.internals.handles import SimulatedHandle
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Generator
-    from types import CodeType, FrameType
 
 _TOOL_IDS: Final = (3, 4, 5)
 """The ids of `sys.monitoring` that no debugger, profiler or coverage tool has reserved."""

@@ -1,25 +1,26 @@
 """`ProgramCoverage`: the user's lines, recoveries and timeouts that the trials have reached."""
 
-from __future__ import annotations
-
 import json
 import linecache
+from collections.abc import Iterator
 from inspect import CO_GENERATOR, unwrap
 from itertools import groupby
 from pathlib import Path
+from types import CodeType, FrameType
 from typing import TYPE_CHECKING, Any, NamedTuple, final
 
 from effactor._internal.quoting import class_of
 from effactor.programs._program import Block, Catch, FailWith, Lash
 from effactor.programs._signals import RESERVED_PREFIX
-from effactor_interpreters.durable.records.events import Reaction, TimeoutRank
+from effactor_interpreters.durable.records.events import (
+    JournalEntry,
+    JournalEvent,
+    Reaction,
+    TimeoutRank,
+)
 from effactor_interpreters.fibers.diagnosis.user_code import is_user_file
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from types import CodeType, FrameType
-
-    from effactor_interpreters.durable.records.events import JournalEntry, JournalEvent
     from effactor_interpreters.testing.crash_sweep.history import BegunTimeout
     from effactor_interpreters.testing.crash_sweep.hooks import Hook
 

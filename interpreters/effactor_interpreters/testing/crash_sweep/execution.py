@@ -13,23 +13,24 @@ checked, and we never repeat a run just to count crash points or to explain a fa
 trial without a crash lists its crash points as it runs.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
+from collections.abc import Iterator
 from contextvars import copy_context
 from functools import partial
 from random import Random
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, NoReturn, TypeVar, final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, NoReturn, final
 
 from effactor._internal.quoting import class_of, quoted
 from effactor.actors._errors import Deadlock
 from effactor.programs._errors import Livelock, RunStuck
-from effactor.programs._exits import Died, Interrupted
+from effactor.programs._exits import Died, Exit, Interrupted
 from effactor.programs._signals import Signal
-from effactor_interpreters.durable.engine import RunFilter
-from effactor_interpreters.durable.interpreter import observe
+from effactor_interpreters.durable.engine import RunFilter, RunStatus
+from effactor_interpreters.durable.interpreter import Durable, observe
+from effactor_interpreters.durable.machine.environment import Environment
 from effactor_interpreters.durable.machine.held_exceptions import RunRaised
+from effactor_interpreters.durable.machine.state_machine import Machine
 from effactor_interpreters.durable.performing.run_steps import ReservedSignal
 from effactor_interpreters.durable.sql.engine import SqlEngine
 from effactor_interpreters.fibers.diagnosis.exception_notes import add_note
@@ -40,38 +41,30 @@ from effactor_interpreters.simulation.reports.explain import SWEEP
 from effactor_interpreters.simulation.reports.observed_steps import ProcessDeath
 from effactor_interpreters.simulation.sandbox.threads.calls import ThreadWait
 from effactor_interpreters.simulation.scenario import server_setup
-from effactor_interpreters.simulation.scenario.run import run_in
-from effactor_interpreters.simulation.scenario.simulation import run_as_new_test
+from effactor_interpreters.simulation.scenario.run import SimulatedRun, run_in
+from effactor_interpreters.simulation.scenario.simulation import Simulation, run_as_new_test
+from effactor_interpreters.storage.outbox.needs import Need
 from effactor_interpreters.testing.crash_sweep.history import TrialHistory
 from effactor_interpreters.testing.crash_sweep.outages import Outages
-from effactor_interpreters.testing.crash_sweep.points import PointCounter
+from effactor_interpreters.testing.crash_sweep.points import PassedPoint, PointCounter
 from effactor_interpreters.testing.crash_sweep.sender import Sender
 from effactor_interpreters.testing.crash_sweep.subject import FILE, RUN
-from effactor_interpreters.testing.crash_sweep.trials import BEFORE, Point, RunMoment
-from effactor_interpreters.testing.crash_sweep.world import ProcessDied, RunRound, SweptWorld
+from effactor_interpreters.testing.crash_sweep.trials import BEFORE, Point, RunMoment, Trial
+from effactor_interpreters.testing.crash_sweep.world import (
+    PendingTransaction,
+    ProcessDied,
+    RunRound,
+    SweptWorld,
+)
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from effactor.programs._exits import Exit
-    from effactor_interpreters.durable.engine import RunStatus
-    from effactor_interpreters.durable.interpreter import Durable
-    from effactor_interpreters.durable.machine.environment import Environment
-    from effactor_interpreters.durable.machine.state_machine import Machine
-    from effactor_interpreters.simulation.scenario.run import SimulatedRun
-    from effactor_interpreters.simulation.scenario.simulation import Simulation
-    from effactor_interpreters.storage.outbox.needs import Need
-    from effactor_interpreters.testing.crash_sweep.points import PassedPoint
     from effactor_interpreters.testing.crash_sweep.subject import (
         Client,
         GivenSignal,
         Release,
         Subject,
     )
-    from effactor_interpreters.testing.crash_sweep.trials import Trial
-    from effactor_interpreters.testing.crash_sweep.world import PendingTransaction
 
-A = TypeVar("A")
 
 MAX_TIMERS_WITHOUT_SIGNAL: Final = 40
 """The number of timers that may fire before we send a withheld signal anyway. Without this limit, a
@@ -412,7 +405,7 @@ class Execution:
 
     # ------------------------------------------------------------ callbacks from the processes
 
-    def transact(self, transaction: PendingTransaction[A]) -> A:
+    def transact[A](self, transaction: PendingTransaction[A]) -> A:
         """Commit a write transaction, crashing before or after it if the trial says so."""
         if self._is_stored():
             self._sender.send_early()

@@ -1,37 +1,30 @@
 """`TrialHistory`: what the runs of one trial have done, in all of its processes."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Awaitable, Callable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
 
 from effactor._internal.quoting import quoted
+from effactor._steps.checkpoints import CheckpointId
 from effactor.programs._errors import RunStuck
-from effactor.programs._exits import Succeeded
+from effactor.programs._exits import Exit, Succeeded
+from effactor_interpreters.durable.machine.environment import Environment
+from effactor_interpreters.durable.machine.held_exceptions import RunRaised
+from effactor_interpreters.durable.machine.state_machine import Machine
 from effactor_interpreters.durable.performing.metrics import function_of
+from effactor_interpreters.durable.performing.performer import StepOutcome
 from effactor_interpreters.durable.performing.run_steps import EngineStep, StartRun
 from effactor_interpreters.durable.records.child_ids import default_id
-from effactor_interpreters.durable.records.events import Reaction
+from effactor_interpreters.durable.records.events import JournalEvent, Reaction
+from effactor_interpreters.durable.records.steps import DurableStep
 from effactor_interpreters.fibers.outcomes import WorkflowRefused
 from effactor_interpreters.testing.crash_sweep.lost_answers import loss_of
-from effactor_interpreters.testing.crash_sweep.outages import has_cleanup_around
+from effactor_interpreters.testing.crash_sweep.outages import Outages, has_cleanup_around
 from effactor_interpreters.testing.crash_sweep.subject import RUN, run_suffix
-from effactor_interpreters.testing.crash_sweep.world import RunRound
+from effactor_interpreters.testing.crash_sweep.world import RunRound, SweptWorld
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Iterator, Mapping
-
-    from effactor._steps.checkpoints import CheckpointId
-    from effactor.programs._exits import Exit
-    from effactor_interpreters.durable.machine.environment import Environment
-    from effactor_interpreters.durable.machine.held_exceptions import RunRaised
-    from effactor_interpreters.durable.machine.state_machine import Machine
-    from effactor_interpreters.durable.performing.performer import StepOutcome
-    from effactor_interpreters.durable.records.events import JournalEvent
-    from effactor_interpreters.durable.records.steps import DurableStep
-    from effactor_interpreters.testing.crash_sweep.outages import Outages
     from effactor_interpreters.testing.crash_sweep.trials import Trial
-    from effactor_interpreters.testing.crash_sweep.world import SweptWorld
 
 _SHOWN_REPETITIONS: Final = 3
 

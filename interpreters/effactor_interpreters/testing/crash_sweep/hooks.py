@@ -1,16 +1,13 @@
 """Install profile and trace hooks temporarily, restoring those of a profiler or debugger after."""
 
-from __future__ import annotations
-
 import sys
+from collections.abc import Callable, Generator
+from types import FrameType
 from typing import TYPE_CHECKING, Any
 
 from effactor._internal.context_managers import contextmanager
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Generator
-    from types import FrameType
-
     Hook = Callable[[FrameType, str, Any], Any]
 
 

@@ -1,7 +1,5 @@
 """Choose the error that simulates a step's lost answer, so that the step's `retry` repeats it."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any, Final, Literal
 
 from effactor._internal.exception_parts import ExceptionParts, put_together
@@ -10,12 +8,12 @@ from effactor.actors._errors import AskTimeout
 from effactor.programs._call import Call
 from effactor.programs._errors import Timeout
 from effactor.programs._exits import Died, FailedWith
+from effactor.programs._retries import RetryAttempt
 from effactor_interpreters.fibers import frames
 from effactor_interpreters.fibers.ancestry import fiber_and_ancestors, frames_of
 from effactor_interpreters.fibers.timeouts import TimeoutWait
 
 if TYPE_CHECKING:
-    from effactor.programs._retries import RetryAttempt
     from effactor_interpreters.durable.records.steps import DurableStep
     from effactor_interpreters.fibers.fiber import Fiber
 

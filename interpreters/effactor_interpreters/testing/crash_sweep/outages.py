@@ -15,9 +15,8 @@ Rejected: failing the sweep if the check rejects an outage that the workflow han
 `ensure(close.exit())`. The workflow has chosen that outcome, so the verdict only warns.
 """
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Callable, Iterator
 from contextlib import closing
 from types import NoneType
 from typing import TYPE_CHECKING, Final, NamedTuple, final
@@ -30,11 +29,14 @@ from effactor.programs._effects import Perform
 from effactor.programs._errors import Timeout
 from effactor.programs._exits import Died
 from effactor.topics._errors import Unencodable
+from effactor_interpreters.durable.machine.held_exceptions import RunRaised
 from effactor_interpreters.durable.machine.state_machine import Machine
 from effactor_interpreters.durable.performing.performer import StepOutcome, causes_of
+from effactor_interpreters.durable.records.steps import DurableStep
 from effactor_interpreters.fibers import frames
 from effactor_interpreters.fibers.ancestry import fiber_and_ancestors, frames_of
 from effactor_interpreters.fibers.catching import is_caught
+from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.fibers.outcomes import DEFECT, FAILURE, INTERRUPT
 from effactor_interpreters.fibers.synchronous import error_of
 from effactor_interpreters.fibers.timeouts import TimeoutWait
@@ -46,11 +48,6 @@ from effactor_interpreters.testing.crash_sweep.lost_answers import (
 from effactor_interpreters.testing.crash_sweep.subject import run_suffix
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-
-    from effactor_interpreters.durable.machine.held_exceptions import RunRaised
-    from effactor_interpreters.durable.records.steps import DurableStep
-    from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.testing.crash_sweep.history import Generation
     from effactor_interpreters.testing.crash_sweep.lost_answers import Loss
     from effactor_interpreters.testing.crash_sweep.trials import Trial

@@ -1,29 +1,25 @@
 """`PointCounter`: number the points at which a process could crash, and report them."""
 
-from __future__ import annotations
-
 from collections import Counter
+from collections.abc import Generator, Sequence
 from contextlib import ExitStack
-from typing import TYPE_CHECKING, Final, NamedTuple, TypeVar, final
+from typing import TYPE_CHECKING, Final, NamedTuple, final
 
 from effactor._internal.context_managers import contextmanager
+from effactor_interpreters.runtime.state.system import System
 from effactor_interpreters.simulation.servers.requests import DatabaseRequest
+from effactor_interpreters.simulation.world.commits import Commit, Side
 from effactor_interpreters.testing.crash_sweep.awaits import AwaitWatcher
 from effactor_interpreters.testing.crash_sweep.trials import AFTER, BEFORE, RunMoment
-from effactor_interpreters.testing.crash_sweep.world import Change
+from effactor_interpreters.testing.crash_sweep.world import (
+    Change,
+    PendingTransaction,
+    SweptWorld,
+)
 
 if TYPE_CHECKING:
-    from collections.abc import Generator, Sequence
-
-    from effactor_interpreters.runtime.state.system import System
-    from effactor_interpreters.simulation.world.commits import Commit, Side
     from effactor_interpreters.testing.crash_sweep.execution import Execution
-    from effactor_interpreters.testing.crash_sweep.world import (
-        PendingTransaction,
-        SweptWorld,
-    )
 
-A = TypeVar("A")
 
 MAX_ROUNDS: Final = 25
 """The most times that one await or commit counts as a crash point between two transactions.
@@ -116,7 +112,7 @@ class PointCounter:
         with self._watching:
             yield
 
-    def transact(self, transaction: PendingTransaction[A]) -> A:
+    def transact[A](self, transaction: PendingTransaction[A]) -> A:
         """Commit a transaction, and report the crash points just before and after it."""
         number = self.moment.transaction + 1
         self.moment = RunMoment(number, BEFORE)

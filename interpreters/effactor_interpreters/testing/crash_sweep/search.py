@@ -23,9 +23,8 @@ Rejected: choosing the first crash at random too. A race between three runs then
 of 300 trials.
 """
 
-from __future__ import annotations
-
 from collections import deque
+from collections.abc import Iterator
 from random import Random
 from typing import TYPE_CHECKING, Final, NamedTuple, final
 
@@ -34,19 +33,17 @@ from effactor_interpreters.testing.crash_sweep.trials import (
     BEFORE,
     LateSignal,
     PlannedCrash,
+    Point,
     RunMoment,
     Trial,
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
-
     from effactor_interpreters.testing.crash_sweep.execution import (
         Execution,
         Resumption,
     )
     from effactor_interpreters.testing.crash_sweep.history import RetriedAnswer
-    from effactor_interpreters.testing.crash_sweep.trials import Point
 
 _MINUTE: Final = 60
 _HOUR: Final = 60 * _MINUTE

@@ -1,12 +1,9 @@
 """`Sender`: sends the signals of a trial, as a client in another process would."""
 
-from __future__ import annotations
-
+from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, final
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-
     from effactor_interpreters.testing.crash_sweep.subject import GivenSignal
     from effactor_interpreters.testing.crash_sweep.trials import LateSignal
 

@@ -1,9 +1,8 @@
 """`Subject`: the programs that a crash sweep tests, and the user's `setup` and `check`."""
 
-from __future__ import annotations
-
 import asyncio
 import inspect
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Never, final
@@ -11,23 +10,19 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, Never, final
 from effactor._internal.lazy_annotations import signature
 from effactor._internal.quoting import quoted
 from effactor.programs._call import is_async
-from effactor.programs._program import Block
+from effactor.programs._effects import Handling
+from effactor.programs._program import Block, Program
 from effactor.programs._structure import defined_at, is_program
 from effactor_interpreters.durable.interpreter import Durable
+from effactor_interpreters.durable.records.programs import AnyFunction
+from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor_interpreters.runtime.virtual.registry import Actors
+from effactor_interpreters.simulation.choices.servers import RealServers
 from effactor_interpreters.simulation.reports.explain import SWEEP
 from effactor_interpreters.simulation.scenario.truth_values import is_true
 from effactor_interpreters.storage.django_databases import is_in_django_tests
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Mapping, Sequence
-
-    from effactor.programs._effects import Handling
-    from effactor.programs._program import Program
-    from effactor_interpreters.durable.records.programs import AnyFunction
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
-    from effactor_interpreters.runtime.virtual.registry import Actors
-    from effactor_interpreters.simulation.choices.servers import RealServers
-
     ProgramFunction = Callable[..., Program[Any, Any, Any]] | AnyFunction
     Client = Callable[[Durable], Awaitable[object]]
 

@@ -1,7 +1,5 @@
 """`Trial`: what happens in one run of a sweep, and its token."""
 
-from __future__ import annotations
-
 import re
 from typing import Final, Literal, NamedTuple, Self
 

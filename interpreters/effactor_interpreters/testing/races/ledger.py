@@ -10,8 +10,6 @@ Invariants:
   when we try to race it, and then take the operation back.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field

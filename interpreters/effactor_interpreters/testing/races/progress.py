@@ -6,8 +6,6 @@ Rejected: a thread that prints. It would be alive when pytest's process forks, a
 it. Instead, the session calls `Progress.tick` while it waits for a child process.
 """
 
-from __future__ import annotations
-
 import os
 from contextlib import AbstractContextManager, nullcontext
 

@@ -25,8 +25,6 @@ Invariants:
 Rejected: racing as soon as the request has ended. The test's own timeouts and tokens would expire.
 """
 
-from __future__ import annotations
-
 import os
 import shlex
 import threading
@@ -102,7 +100,7 @@ from effactor_interpreters.testing.stash_keys import TIMEOUT_SETTINGS
 SCHEDULES: Final = 20
 """How many statement orders we try for each pair, unless `--effactor-schedules` is given."""
 
-_Child: TypeAlias = ChildProcess[Assignment, RaceMessage]
+_Child: TypeAlias = ChildProcess[Assignment, RaceMessage]  # noqa: UP040
 
 _MAX_WAITING: Final = 200
 """The maximum number of recorded requests that may wait for their test's transaction to be rolled

@@ -1,7 +1,5 @@
 """What `pytest --races` does before pytest is configured."""
 
-from __future__ import annotations
-
 from contextlib import ExitStack
 from itertools import pairwise
 from typing import Final

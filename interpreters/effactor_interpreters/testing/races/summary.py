@@ -7,8 +7,6 @@ Invariant: no line is wider than 120 columns, except for the `effactor_accepted_
 which the user must be able to paste.
 """
 
-from __future__ import annotations
-
 import json
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence

@@ -8,15 +8,15 @@ names its lane. A drawn workflow has the same effects in each lane, however the 
 * A short timeout surrounds only what never ends, and a long timeout never expires.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter, defaultdict
+from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import partial
 from itertools import count
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from random import Random
+from typing import Any, Final, NamedTuple
 
 from django.conf import settings
 from django.core.mail import send_mail
@@ -49,10 +49,6 @@ from effactor.programs import (
 )
 from effactor.schedules import recurs, spaced
 from shop.models import Entry, Order
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from random import Random
 
 SHORT: Final = 0.02  # seconds
 LONG: Final = 30 * 86_400

@@ -1,20 +1,14 @@
 """Laws of `apply`: a program, and a program that returns a function."""
 
-from __future__ import annotations
+from collections.abc import Callable
+from typing import Any
 
-from typing import TYPE_CHECKING, Any
-
-from programs.law_suite.functions import With
+from programs.law_suite.functions import AnyProgram, With
 from programs.law_suite.law import Same, law
 
 from effactor import fail, pure
 
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from programs.law_suite.functions import AnyProgram
-
-    Function = Callable[[Any], Any]
+type Function = Callable[[Any], Any]
 
 
 def _after(later: Function) -> Callable[[Function], Function]:

@@ -1,12 +1,11 @@
 """Laws of programs that run at once: branches, races, timeouts, forks, queues."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Any
+from collections.abc import Callable
+from typing import Any
 
 from programs.law_suite.blocks import binding, in_turn
 from programs.law_suite.effects import Add, Broken, Ledger, Take, elsewhere
-from programs.law_suite.functions import Raises, after_cleanup_died
+from programs.law_suite.functions import AnyProgram, Raises, after_cleanup_died
 from programs.law_suite.law import Same, law
 from programs.law_suite.waiting import HOUR, later, stuck
 
@@ -27,12 +26,7 @@ from effactor.coordination import Deferred, Queue
 from effactor.errors import Timeout
 from effactor.programs import Quorum, first_success, never
 
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from programs.law_suite.functions import AnyProgram
-
-    Step = Callable[[Any], AnyProgram]
+type Step = Callable[[Any], AnyProgram]
 
 
 def apart(programs: list[AnyProgram]) -> list[AnyProgram]:

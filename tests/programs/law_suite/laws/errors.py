@@ -1,24 +1,18 @@
 """Laws of failures, defects and interrupts: what recovers from each, and what does not."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Any
+from collections.abc import Callable
+from typing import Any
 
 from programs.law_suite.blocks import catching, recovering, swallowing
 from programs.law_suite.effects import Broken, Wrong
-from programs.law_suite.functions import Raises, as_it_ended
+from programs.law_suite.functions import AnyProgram, Raises, as_it_ended
 from programs.law_suite.law import Same, law
 from returns.result import Success
 
 from effactor import Succeeded, catch, fail, from_result, pure, race
 from effactor.programs import never
 
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from programs.law_suite.functions import AnyProgram
-
-    Step = Callable[[Any], AnyProgram]
+type Step = Callable[[Any], AnyProgram]
 
 
 def dying(value: Any) -> AnyProgram:

@@ -1,19 +1,14 @@
 """Laws of `map` and `alt`: they change results and failures, and nothing else."""
 
-from __future__ import annotations
+from collections.abc import Callable
+from typing import Any
 
-from typing import TYPE_CHECKING, Any
-
+from programs.law_suite.functions import AnyProgram
 from programs.law_suite.law import Same, law
 
 from effactor import fail, pure
 
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from programs.law_suite.functions import AnyProgram
-
-    Function = Callable[[Any], Any]
+type Function = Callable[[Any], Any]
 
 
 def identity(value: Any) -> Any:

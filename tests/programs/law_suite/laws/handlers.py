@@ -1,23 +1,17 @@
 """Laws of `handle`: which handler handles an effect."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Any
+from collections.abc import Callable
+from typing import Any
 
 from programs.law_suite.effects import Add, Take
-from programs.law_suite.functions import Tags
+from programs.law_suite.functions import AnyProgram, Tags
 from programs.law_suite.law import Same, law
 
 from effactor import fail, gather, handle, on, perform, pure
 from effactor.programs._structure import is_program
 
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from programs.law_suite.functions import AnyProgram
-
-    Step = Callable[[Any], AnyProgram]
-    Handler = Callable[[Any], Any]
+type Step = Callable[[Any], AnyProgram]
+type Handler = Callable[[Any], Any]
 
 
 def _adding(h: Handler) -> Callable[[AnyProgram], AnyProgram]:

@@ -1,23 +1,17 @@
 """Laws of the interpreter itself: it is a homomorphism from programs to runs."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Any
+from collections.abc import Callable
+from typing import Any
 
 from programs.law_suite.comparing import comparable
 from programs.law_suite.effects import Add, Broken, Ledger, Take, Wrong
-from programs.law_suite.functions import Raises
+from programs.law_suite.functions import AnyProgram, Raises
 from programs.law_suite.law import Same, law
 from programs.law_suite.observing import Observation, difference, observe
 
 from effactor import Died, FailedWith, Succeeded, fail, perform, pure
 
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from programs.law_suite.functions import AnyProgram
-
-    Step = Callable[[Any], AnyProgram]
+type Step = Callable[[Any], AnyProgram]
 
 
 def _gives(same: Same, program: AnyProgram, expected: Any) -> None:

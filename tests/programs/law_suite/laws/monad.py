@@ -1,20 +1,15 @@
 """Laws of `bind` and `then`, and of do-blocks, which are chains of them."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Any
+from collections.abc import Callable
+from typing import Any
 
 from programs.law_suite.blocks import binding, in_turn
+from programs.law_suite.functions import AnyProgram
 from programs.law_suite.law import Same, law
 
 from effactor import fail, pure
 
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from programs.law_suite.functions import AnyProgram
-
-    Step = Callable[[Any], AnyProgram]
+type Step = Callable[[Any], AnyProgram]
 
 
 @law("monad", "pure(a).bind(k) ~ k(a)")

@@ -1,24 +1,25 @@
 """Laws of finalizers: exactly once, in reverse order, however a program ends."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Any
+from collections.abc import Callable
+from typing import Any
 
 from programs.law_suite.blocks import finishing
 from programs.law_suite.effects import Broken
-from programs.law_suite.functions import Adds, Closes, Raises, after_cleanup_died, as_it_ended
+from programs.law_suite.functions import (
+    Adds,
+    AnyProgram,
+    Closes,
+    Raises,
+    after_cleanup_died,
+    as_it_ended,
+)
 from programs.law_suite.law import Same, law
 from programs.law_suite.waiting import later
 
 from effactor import bracket, fail, pure, race, scoped
 from effactor.programs import acquire_release, never
 
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from programs.law_suite.functions import AnyProgram
-
-    Step = Callable[[Any], AnyProgram]
+type Step = Callable[[Any], AnyProgram]
 
 
 def _seen(step: Step) -> Step:

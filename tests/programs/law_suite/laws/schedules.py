@@ -1,18 +1,13 @@
 """Laws of `retry`, `repeat` and their schedules."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from programs.law_suite.effects import Wrong
+from programs.law_suite.functions import AnyProgram
 from programs.law_suite.law import Same, law
 
 from effactor import fail, free_sleep, pure, race, recurs, spaced
-
-if TYPE_CHECKING:
-    from programs.law_suite.functions import AnyProgram
-
-    from effactor.schedules import Schedule
+from effactor.schedules import Schedule
 
 
 def _both(same: Same, p: AnyProgram, one: Schedule[Any], other: Schedule[Any]) -> None:

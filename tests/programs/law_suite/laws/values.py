@@ -1,15 +1,10 @@
 """Laws of programs as values: neither pickling nor running a program changes it."""
 
-from __future__ import annotations
-
 import copy
 import pickle
-from typing import TYPE_CHECKING
 
+from programs.law_suite.functions import AnyProgram
 from programs.law_suite.law import Same, law
-
-if TYPE_CHECKING:
-    from programs.law_suite.functions import AnyProgram
 
 
 @law("values", "loads(dumps(u)) = u, and ~ u")

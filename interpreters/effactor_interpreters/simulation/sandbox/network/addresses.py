@@ -8,21 +8,16 @@ have been bound to a port at the same time, that port is *shared*. On loopback, 
 then reaches only itself, and everybody else gets an error.
 """
 
-from __future__ import annotations
-
 import os
 import socket
 from socket import AF_INET, AF_INET6
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
+from typing import Any, Final, NamedTuple, final
 from zlib import crc32
 
 from effactor_interpreters.simulation.events.events import SCENARIO
+from effactor_interpreters.simulation.internals.owner import Owner
 from effactor_interpreters.simulation.sandbox.escapes import escape
-from effactor_interpreters.simulation.world.ownership import name_of_path, path_of_owner
-
-if TYPE_CHECKING:
-    from effactor_interpreters.simulation.internals.owner import Owner
-    from effactor_interpreters.simulation.world.ownership import Ownership
+from effactor_interpreters.simulation.world.ownership import Ownership, name_of_path, path_of_owner
 
 ANY_HOST: Final[dict[int, str]] = {AF_INET: "0.0.0.0", AF_INET6: "::"}  # noqa: S104 - in memory
 MAPPED: Final = "::ffff:"

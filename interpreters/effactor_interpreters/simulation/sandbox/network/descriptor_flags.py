@@ -4,11 +4,10 @@ Libraries use these calls to set the two flags that `socket` also has methods fo
 process inherits the socket, and whether it blocks. We refuse all other commands.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import sys
+from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, NoReturn
 
@@ -17,8 +16,6 @@ from effactor_interpreters.simulation.sandbox.network import sockets
 from effactor_interpreters.simulation.sandbox.network.selector import FIRST_FD
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
     from effactor_interpreters.simulation.internals.patches import Patches
 
 _ONLY_FLAGS: Final = (

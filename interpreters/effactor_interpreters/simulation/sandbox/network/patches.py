@@ -5,15 +5,14 @@ turns `ConnectionRefusedError` into an `OSError`, and a server gets two ports. `
 rules for all other names.
 """
 
-from __future__ import annotations
-
 import _socket
 import errno
 import os
 import select
 import socket
+from collections.abc import Callable
 from selectors import EVENT_READ, EVENT_WRITE, SelectorKey, SelectSelector
-from typing import TYPE_CHECKING, Any, Final, override
+from typing import Any, Final, override
 
 from effactor_interpreters.simulation.internals.asyncio_internals import OpenLoop, patch_real_loops
 from effactor_interpreters.simulation.internals.current import is_simulated
@@ -25,10 +24,6 @@ from effactor_interpreters.simulation.sandbox.network.sockets import OVERRIDDEN
 from effactor_interpreters.simulation.sandbox.network.tcp import MemorySocket
 from effactor_interpreters.simulation.sandbox.network.udp import DatagramSocket
 from effactor_interpreters.simulation.sandbox.threads.calls import ThreadWait
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
 
 _Socket: Final = socket.socket  # keep the real class, in case a test patches `socket.socket`
 _getaddrinfo: Final = _socket.getaddrinfo

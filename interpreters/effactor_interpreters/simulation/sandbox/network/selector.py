@@ -8,9 +8,7 @@ Rejected:
 * A latency by default: tests count loop iterations, and compare clock readings.
 """
 
-from __future__ import annotations
-
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from copy import copy
 from functools import partial
@@ -23,26 +21,23 @@ from selectors import SelectorKey, SelectSelector
 from typing import TYPE_CHECKING, Any, Final, Protocol, override
 from weakref import WeakValueDictionary
 
+from effactor_interpreters.runtime.state.system import System
+from effactor_interpreters.simulation.errors import EscapedEffect
 from effactor_interpreters.simulation.events import not_tried
 from effactor_interpreters.simulation.internals.asyncio_internals import abandon_transport
+from effactor_interpreters.simulation.internals.owner import Owner
 from effactor_interpreters.simulation.sandbox.escapes import escape
 from effactor_interpreters.simulation.sandbox.network.addresses import Addresses
-from effactor_interpreters.simulation.world.ownership import has_crashed, path_of_owner
+from effactor_interpreters.simulation.world.ownership import Ownership, has_crashed, path_of_owner
+from effactor_interpreters.simulation.world.participants import Participants
+from effactor_interpreters.simulation.world.record import RunRecord
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
-
     from effactor.faults._fault import Kind
-    from effactor_interpreters.runtime.state.system import System
-    from effactor_interpreters.simulation.errors import EscapedEffect
     from effactor_interpreters.simulation.internals.handles import SimulatedHandle
-    from effactor_interpreters.simulation.internals.owner import Owner
     from effactor_interpreters.simulation.sandbox.threads.scheduler import SimulatedThreads
     from effactor_interpreters.simulation.world.clock import VirtualClock
     from effactor_interpreters.simulation.world.counters import Counters
-    from effactor_interpreters.simulation.world.ownership import Ownership
-    from effactor_interpreters.simulation.world.participants import Participants
-    from effactor_interpreters.simulation.world.record import RunRecord
     from effactor_interpreters.simulation.world.scheduling import EventScheduler
 
 FIRST_FD: Final = 1 << 30

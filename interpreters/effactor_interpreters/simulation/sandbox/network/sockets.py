@@ -34,24 +34,24 @@ Rejected:
 # mypy: disable-error-code="explicit-override"
 # pyright: reportImplicitOverride=false
 
-from __future__ import annotations
-
 import _socket
 import errno
 import os
 import socket
-from collections.abc import Callable
+from collections.abc import Callable, Generator
 from contextlib import closing
 from selectors import EVENT_READ, EVENT_WRITE
 from socket import AF_INET, AF_INET6, SO_RCVBUF, SO_SNDBUF, SOCK_STREAM, SOL_SOCKET
-from typing import TYPE_CHECKING, Any, Final, Self
+from typing import Any, Final, Self
 
 from effactor._internal.context_managers import contextmanager
 from effactor._internal.private_names import PYTHON, PrivateNames, Used
 from effactor._internal.shown_errors import notes_of
+from effactor_interpreters.runtime.state.system import System
 from effactor_interpreters.simulation.events.events import SCENARIO
 from effactor_interpreters.simulation.internals.asyncio_internals import run_handle
 from effactor_interpreters.simulation.internals.current import Current
+from effactor_interpreters.simulation.internals.owner import Owner
 from effactor_interpreters.simulation.sandbox.escapes import escape
 from effactor_interpreters.simulation.sandbox.network.addresses import (
     ANY_HOST,
@@ -60,15 +60,12 @@ from effactor_interpreters.simulation.sandbox.network.addresses import (
     is_wildcard,
 )
 from effactor_interpreters.simulation.sandbox.network.selector import PORTS, Gateway, Network
-from effactor_interpreters.simulation.sandbox.threads.calls import ThreadWait, TransportEvent
+from effactor_interpreters.simulation.sandbox.threads.calls import (
+    ThreadCall,
+    ThreadWait,
+    TransportEvent,
+)
 from effactor_interpreters.simulation.world.ownership import path_of_owner
-
-if TYPE_CHECKING:
-    from collections.abc import Generator
-
-    from effactor_interpreters.runtime.state.system import System
-    from effactor_interpreters.simulation.internals.owner import Owner
-    from effactor_interpreters.simulation.sandbox.threads.calls import ThreadCall
 
 OVERRIDDEN: Final = PrivateNames("the simulator", PYTHON, Used("socket:socket", "_real_close"))
 

@@ -22,8 +22,6 @@ it, because pools lend their connections. A connection to a real server has no o
 # mypy: disable-error-code="explicit-override"
 # pyright: reportImplicitOverride=false
 
-from __future__ import annotations
-
 import errno
 import socket
 import struct
@@ -36,11 +34,15 @@ from functools import partial
 from os import access
 from selectors import EVENT_READ, EVENT_WRITE
 from socket import SO_RCVBUF, SO_SNDBUF, SOCK_STREAM, SOL_SOCKET
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 from effactor_interpreters.fibers.synchronous import SECOND
+from effactor_interpreters.runtime.state.system import System
 from effactor_interpreters.simulation.events import not_tried
+from effactor_interpreters.simulation.events.events import Arrival
 from effactor_interpreters.simulation.events.packets import SHOWN_BYTES, News, Packet, Transfer
+from effactor_interpreters.simulation.events.timers import SimulatedTimer
+from effactor_interpreters.simulation.internals.owner import Owner
 from effactor_interpreters.simulation.sandbox.body_frames import OPENS_CONNECTION, USES_CONNECTION
 from effactor_interpreters.simulation.sandbox.escapes import escape
 from effactor_interpreters.simulation.sandbox.io_of_bodies import refuse_in_body
@@ -54,13 +56,6 @@ from effactor_interpreters.simulation.sandbox.network.sockets import (
 )
 from effactor_interpreters.simulation.sandbox.threads.calls import ThreadWait
 from effactor_interpreters.simulation.world.ownership import has_crashed, path_of_owner
-
-if TYPE_CHECKING:
-    from effactor_interpreters.runtime.state.system import System
-    from effactor_interpreters.simulation.events.events import Arrival
-    from effactor_interpreters.simulation.events.timers import SimulatedTimer
-    from effactor_interpreters.simulation.internals.owner import Owner
-
 
 _CONNECT_SECONDS: Final = 127
 """After this time, Linux gives up an attempt to connect that gets no answer."""

@@ -14,8 +14,6 @@ refusal waits for the end of the run.
 # mypy: disable-error-code="explicit-override"
 # pyright: reportImplicitOverride=false
 
-from __future__ import annotations
-
 import errno
 import socket
 import struct
@@ -24,7 +22,7 @@ from dataclasses import dataclass, field
 from functools import partial
 from ipaddress import ip_address
 from selectors import EVENT_READ, EVENT_WRITE
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 from effactor_interpreters.simulation.errors import EscapedEffect
 from effactor_interpreters.simulation.events.packets import (
@@ -34,6 +32,7 @@ from effactor_interpreters.simulation.events.packets import (
     SentDatagram,
     Transfer,
 )
+from effactor_interpreters.simulation.internals.owner import Owner
 from effactor_interpreters.simulation.sandbox.body_frames import USES_CONNECTION
 from effactor_interpreters.simulation.sandbox.call_sites import call_site
 from effactor_interpreters.simulation.sandbox.escapes import escape
@@ -43,12 +42,9 @@ from effactor_interpreters.simulation.sandbox.network.sockets import (
     PACKET_INFO,
     PEEK,
     SimulatedSocket,
+    SocketNetwork,
 )
 from effactor_interpreters.simulation.world.ownership import path_of_owner
-
-if TYPE_CHECKING:
-    from effactor_interpreters.simulation.internals.owner import Owner
-    from effactor_interpreters.simulation.sandbox.network.sockets import SocketNetwork
 
 _MAX_SIZE_4: Final = 65_507
 _MAX_SIZE_6: Final = 65_527

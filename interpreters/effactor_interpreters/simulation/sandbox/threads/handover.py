@@ -19,8 +19,6 @@ another thread is blocked:
 https://docs.python.org/3/library/sys.html#sys._current_frames
 """
 
-from __future__ import annotations
-
 import sys
 import threading
 from collections.abc import Callable
@@ -35,7 +33,7 @@ from effactor_interpreters.fibers.diagnosis.source_lines import line_of
 from effactor_interpreters.simulation.errors import EscapedEffect
 from effactor_interpreters.simulation.internals.current import is_suspended, moved_to
 
-Job: TypeAlias = Callable[[], object]
+Job: TypeAlias = Callable[[], object]  # noqa: UP040
 
 THREAD_TIMEOUT: Final = 5.0
 """The maximum real time, in seconds, that we wait for a thread to yield or to release a lock."""

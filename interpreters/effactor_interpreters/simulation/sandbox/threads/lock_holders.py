@@ -3,21 +3,18 @@
 It calls private methods of `RLock`, which `locks.install` checks. `locks` links to their source.
 """
 
-from __future__ import annotations
-
 import _thread
 import threading
-from typing import TYPE_CHECKING, Any, Final, TypeAlias
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any, Final
 
 from effactor_interpreters.simulation.internals.current import moved_to
 from effactor_interpreters.simulation.sandbox.threads.handover import CHECK_INTERVAL, THREAD_TIMEOUT
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
     from effactor_interpreters.simulation.sandbox.threads.calls import ThreadCall
 
-AnyLock: TypeAlias = Any
+type AnyLock = Any
 """A `Lock` or an `RLock`. We use `Any` because their private methods have no type stubs."""
 
 LOCK: Final[type] = _thread.LockType

@@ -30,16 +30,15 @@ https://docs.python.org/3/library/sys.html#sys._getframe
 
 # ruff: noqa: FBT001, FBT002, FBT003 - these are methods of `threading`
 
-from __future__ import annotations
-
 import queue
 import sys
 import threading
 import time
+from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
-from types import MethodType
-from typing import TYPE_CHECKING, Any, Final, TypeAlias, cast
+from types import FrameType, MethodType
+from typing import Any, Final, cast
 from weakref import ref
 
 from effactor._internal.private_names import PYTHON, Defined, PrivateNames, Used
@@ -47,15 +46,17 @@ from effactor_interpreters.fibers.diagnosis.user_code import is_user_file
 from effactor_interpreters.runtime.threads.loop_thread import JobsOfCaller
 from effactor_interpreters.simulation.internals.patches import Patches
 from effactor_interpreters.simulation.sandbox.threads.calls import ThreadWait
-from effactor_interpreters.simulation.sandbox.threads.lock_holders import LOCK, RLOCK, kind_of
-from effactor_interpreters.simulation.sandbox.threads.scheduler import current_threads
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from types import FrameType
-
-    from effactor_interpreters.simulation.sandbox.threads.lock_holders import AnyLock, LockHolders
-    from effactor_interpreters.simulation.sandbox.threads.scheduler import SimulatedThreads
+from effactor_interpreters.simulation.sandbox.threads.lock_holders import (
+    LOCK,
+    RLOCK,
+    AnyLock,
+    LockHolders,
+    kind_of,
+)
+from effactor_interpreters.simulation.sandbox.threads.scheduler import (
+    SimulatedThreads,
+    current_threads,
+)
 
 _THREADING: Final = PrivateNames(
     "the simulator",
@@ -71,7 +72,7 @@ _THREADING: Final = PrivateNames(
 )
 
 
-AnyCondition: TypeAlias = Any
+type AnyCondition = Any
 """A `Condition`. We use `Any` because its private methods have no type stubs."""
 
 _REAL_ACQUIRE: Final[dict[type, Callable[..., bool]]] = {

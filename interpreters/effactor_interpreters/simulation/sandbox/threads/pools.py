@@ -13,26 +13,23 @@ Rejected:
   releases, so we run their own code on one item at a time.
 """
 
-from __future__ import annotations
-
 import threading
+from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
 from functools import partial
 from socket import getaddrinfo, getnameinfo
-from typing import TYPE_CHECKING, Any, Final, NoReturn
+from typing import Any, Final, NoReturn
 
 from effactor._internal.private_names import PYTHON, PrivateNames, Used
 from effactor_interpreters.runtime.state import thread_turn
 from effactor_interpreters.simulation.internals.patches import Patches
 from effactor_interpreters.simulation.sandbox.threads import started_threads
 from effactor_interpreters.simulation.sandbox.threads.calls import SimulatedPool, ThreadWait
-from effactor_interpreters.simulation.sandbox.threads.scheduler import current_threads
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor_interpreters.simulation.sandbox.threads.handover import Job
-    from effactor_interpreters.simulation.sandbox.threads.scheduler import SimulatedThreads
+from effactor_interpreters.simulation.sandbox.threads.handover import Job
+from effactor_interpreters.simulation.sandbox.threads.scheduler import (
+    SimulatedThreads,
+    current_threads,
+)
 
 _EXECUTOR: Final = "concurrent.futures.thread:ThreadPoolExecutor"
 _FUTURES: Final = PrivateNames(

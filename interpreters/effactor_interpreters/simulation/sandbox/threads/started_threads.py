@@ -13,24 +13,24 @@ Invariants:
   thread, and join it in a finalizer.
 """
 
-from __future__ import annotations
-
 import re
 import sys
 import threading
 from contextvars import Context, copy_context
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, TypeAlias
+from typing import TYPE_CHECKING, Any, Final
 
 from effactor._internal.private_names import PYTHON, Defined, PrivateNames, Used
 from effactor_interpreters.simulation.sandbox.call_sites import is_called_by_library
 from effactor_interpreters.simulation.sandbox.threads.calls import SimulatedPool, ThreadWait
 from effactor_interpreters.simulation.sandbox.threads.handover import LockstepThread, RunEnded
-from effactor_interpreters.simulation.sandbox.threads.scheduler import current_threads
+from effactor_interpreters.simulation.sandbox.threads.scheduler import (
+    SimulatedThreads,
+    current_threads,
+)
 
 if TYPE_CHECKING:
     from effactor_interpreters.simulation.internals.patches import Patches
-    from effactor_interpreters.simulation.sandbox.threads.scheduler import SimulatedThreads
 
 _THREADING: Final = PrivateNames(
     "the simulator",
@@ -45,7 +45,7 @@ _THREADING: Final = PrivateNames(
 )
 
 
-AnyThread: TypeAlias = Any
+type AnyThread = Any
 """A `Thread`. Its private attributes have no types."""
 
 _BY_IDENT: Final[dict[int, threading.Thread]] = vars(threading).get("_active", {})

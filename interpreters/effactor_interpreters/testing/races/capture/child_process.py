@@ -15,8 +15,6 @@ Rejected: racing in pytest's own process, with a different client address for ea
 only helps against one kind of rate limiter.
 """
 
-from __future__ import annotations
-
 import os
 import pickle
 import signal
@@ -33,7 +31,7 @@ from multiprocessing import Pipe
 
 # Bind this function now, because a test may have mocked it when we need to stop a child.
 from time import sleep
-from typing import TYPE_CHECKING, Any, Final, Generic, TypeVar, override
+from typing import TYPE_CHECKING, Any, Final, override
 from weakref import WeakValueDictionary
 
 from effactor._internal.context_managers import contextmanager
@@ -44,8 +42,6 @@ from effactor_interpreters.testing.races.comparing.blocked_sockets import real_s
 if TYPE_CHECKING:
     from multiprocessing.connection import Connection
 
-Given = TypeVar("Given")
-Message = TypeVar("Message")
 
 _GRACE_SHARE = 0.05
 """The time between sending SIGTERM to a child and killing it, as a fraction of its `timeout`.
@@ -79,7 +75,7 @@ _MACOS_ADVICE = (
 )
 
 
-class Inherited(Generic[Given]):
+class Inherited[Given]:
     """Lets us pass an unpicklable value, such as a web application, to a forked child.
 
     Only an id is pickled. The child uses the id to find the copy that it inherited, so it must have
@@ -115,7 +111,7 @@ class _End:
         self.problem = problem
 
 
-class ChildProcess(Generic[Given, Message]):
+class ChildProcess[Given, Message]:
     """A child process that is forked immediately, and then waits for calls to `run`.
 
     Args:
@@ -205,7 +201,9 @@ class ChildProcess(Generic[Given, Message]):
         self._pipe.close()
 
 
-def _serve(pipe: Connection, work: Callable[[Given, Callable[[Message], None]], None]) -> None:
+def _serve[Given, Message](
+    pipe: Connection, work: Callable[[Given, Callable[[Message], None]], None]
+) -> None:
     try:
         signal.signal(signal.SIGINT, signal.SIG_IGN)  # the parent decides when the child ends
         signal.signal(signal.SIGTERM, signal.default_int_handler)

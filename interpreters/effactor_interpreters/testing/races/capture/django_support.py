@@ -15,8 +15,6 @@ https://github.com/django/django/blob/5.2.20/django/core/handlers/base.py
 https://github.com/django/django/blob/5.2.20/django/db/models/base.py
 """
 
-from __future__ import annotations
-
 import copy
 import sys
 from collections.abc import Callable

@@ -12,11 +12,9 @@ a way to observe and rewind all mocks:
 https://github.com/python/cpython/blob/v3.14.8/Lib/unittest/mock.py
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from copy import copy
-from typing import Any, Final, NamedTuple, TypeAlias
+from typing import Any, Final, NamedTuple
 from unittest.mock import Mock
 
 from effactor_interpreters.simulation.internals.patches import Patches
@@ -29,7 +27,7 @@ class _SavedAnswers(NamedTuple):
     remaining: Iterator[object]
 
 
-MockAnswers: TypeAlias = dict[int, _SavedAnswers]
+type MockAnswers = dict[int, _SavedAnswers]
 """The saved `side_effect` iterators for one request, keyed by `id(mock)`."""
 
 

@@ -5,8 +5,6 @@ session on a server that `--races` names. Even then, it is written only if a res
 because a new database may belong to another pytest session.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import closing
 from dataclasses import replace

@@ -4,8 +4,6 @@ One route may serve many operations, as with GraphQL, the grants of OAuth, a for
 buttons, or a form that is refused and only notes that in the session.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Literal, NamedTuple

@@ -17,8 +17,6 @@ We also patch `Engine.raw_connection`, which is needed as long as an engine has 
 https://github.com/sqlalchemy/sqlalchemy/blob/rel_2_1_10/lib/sqlalchemy/engine/base.py
 """
 
-from __future__ import annotations
-
 import asyncio
 import sys
 from collections.abc import Awaitable, Callable, Coroutine, Iterable

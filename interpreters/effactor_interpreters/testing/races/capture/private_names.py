@@ -16,8 +16,6 @@ https://github.com/python/cpython/blob/v3.14.8/Lib/unittest/case.py
 https://github.com/sqlalchemy/sqlalchemy/blob/rel_2_1_10/lib/sqlalchemy/orm/session.py
 """
 
-from __future__ import annotations
-
 import sys
 from typing import Final
 

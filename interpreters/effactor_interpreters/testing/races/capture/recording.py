@@ -4,8 +4,6 @@ Invariant: an error during recording never reaches the test. It is reported as t
 request was not raced.
 """
 
-from __future__ import annotations
-
 import sqlite3
 import sys
 import threading
@@ -15,7 +13,7 @@ from dataclasses import dataclass, field
 from functools import cached_property, partial
 from http import HTTPStatus
 from pathlib import Path
-from typing import Final, NamedTuple, TypeAlias
+from typing import Final, NamedTuple
 
 from effactor._internal.context_managers import contextmanager
 from effactor._internal.quoting import error_text
@@ -147,7 +145,7 @@ class RecordedRequest:
         return self.sent.content.credentials.user
 
 
-OnRecorded: TypeAlias = Callable[[RecordedRequest], None]
+type OnRecorded = Callable[[RecordedRequest], None]
 
 
 class Recorder:

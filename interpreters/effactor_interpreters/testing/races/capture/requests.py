@@ -4,21 +4,19 @@ Every test client ends up calling its application's `__call__` method, which we 
 client is involved when a request is resent.
 """
 
-from __future__ import annotations
-
 import asyncio
 import copy
 import json
 import re
 import sys
-from collections.abc import Awaitable, Callable, Generator, Iterable, Iterator
+from collections.abc import AsyncGenerator, Awaitable, Callable, Generator, Iterable, Iterator
 from contextlib import suppress
 from contextvars import ContextVar
 from functools import partial
 from http import HTTPStatus
 from importlib import import_module
 from io import BytesIO
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol, TypeAlias
+from typing import Any, Final, NamedTuple, Protocol, TypeAlias
 from urllib.parse import parse_qsl, quote
 
 from effactor._internal.context_managers import asynccontextmanager, contextmanager
@@ -42,13 +40,10 @@ from effactor_interpreters.testing.races.capture.users import (
 from effactor_interpreters.testing.races.comparing.outcomes import Response, leaves_of
 from effactor_interpreters.testing.races.comparing.scenario import in_thread
 
-if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator
-
-_Foreign: TypeAlias = Any
+type _Foreign = Any
 """An object from a web framework. It is untyped, because effactor depends on no framework."""
 
-Message: TypeAlias = dict[str, Any]
+Message: TypeAlias = dict[str, Any]  # noqa: UP040
 """An ASGI scope, an ASGI message, or a WSGI environ."""
 
 _SAFE_METHODS: Final = frozenset(("GET", "HEAD", "OPTIONS", "TRACE"))
@@ -84,7 +79,7 @@ class Content(NamedTuple):
         return self._replace(credentials=self.credentials._replace(username=username))
 
 
-Client: TypeAlias = Callable[[Content], Awaitable[Response]]
+Client: TypeAlias = Callable[[Content], Awaitable[Response]]  # noqa: UP040
 """A function that sends a request to the recorded application. Headers that are not part of
 `Content` are taken from the original request.
 """
@@ -420,7 +415,7 @@ def _send_wsgi(app: _Foreign, environ: Message, content: Content) -> Response:
 
 # ---------------------------------------------------------------- patching the frameworks
 
-EntryPoints: TypeAlias = dict[str, Callable[[RequestListener, _Foreign], _Foreign]]
+type EntryPoints = dict[str, Callable[[RequestListener, _Foreign], _Foreign]]
 """Maps the dotted name of an application class to the function that wraps its `__call__`."""
 
 ENTRY_POINTS: Final[EntryPoints] = {

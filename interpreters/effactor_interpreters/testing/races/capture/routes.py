@@ -1,11 +1,9 @@
 """Find the parameters in a request's path, so that `/carts/7` can be shown as `/carts/{id}`."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Mapping
 from contextlib import suppress
-from typing import Any, Final, NamedTuple, TypeAlias
+from typing import Any, Final, NamedTuple
 from urllib.parse import unquote, urlsplit
 
 _PARAMETER: Final = re.compile(r"\{[^}]*\}|<[^>]*>|\(.*?\)")
@@ -29,7 +27,7 @@ class Match(NamedTuple):
     endpoint: object = None
 
 
-Router: TypeAlias = Callable[[Any, str, Mapping[str, Any]], Match | None]
+type Router = Callable[[Any, str, Mapping[str, Any]], Match | None]
 """Finds a request's route, given the application, the path, and the ASGI scope or WSGI environ."""
 
 

@@ -9,18 +9,16 @@ Rejected: making these tests commit. Emptying the tables after each test would a
 that migrations inserted, and so change the results of later tests.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable, Sequence
 from contextlib import closing
 from functools import partial
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 from weakref import WeakSet
 
 from effactor_interpreters.testing.races.comparing.databases.snapshots import DatabaseAccessError
 
-Foreign: TypeAlias = Any
+type Foreign = Any
 """An object from an ORM or a web framework. It is untyped, because effactor does not depend on
 these libraries.
 """

@@ -9,8 +9,6 @@ Invariant: a child process never uses, commits, rolls back or closes an inherite
 rollback would delete the journal of the parent's transaction.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import sqlite3

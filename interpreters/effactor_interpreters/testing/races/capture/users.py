@@ -5,8 +5,6 @@ cookie does not, if the session is a row in the first test's database. In that c
 username, and look the user up in the database of the test that is being raced.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import zlib

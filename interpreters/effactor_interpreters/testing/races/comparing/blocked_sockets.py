@@ -1,7 +1,5 @@
 """Lets effactor open its own connections in a test that blocks sockets, as pytest-socket does."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Generator
 from typing import Final

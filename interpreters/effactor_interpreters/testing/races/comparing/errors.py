@@ -1,7 +1,5 @@
 """The error with which a race between operations is reported."""
 
-from __future__ import annotations
-
 from typing import override
 
 from effactor._internal.errors import EffactorError, join_truncated

@@ -1,7 +1,5 @@
 """`explore_races`: check that operations have the same outcome concurrently as sequentially."""
 
-from __future__ import annotations
-
 import inspect
 from collections.abc import Callable, Sequence
 from dataclasses import replace

@@ -15,8 +15,6 @@ that, but in-memory counters and random decisions do.
 Rejected: ignoring generated columns entirely. A password change would then seem to write nothing.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Hashable, Iterable, Sequence
 from enum import Enum
@@ -39,10 +37,10 @@ We advance the database's id sequences by more than this number, so that new ids
 _MAX_REFERENCE_DEPTH: Final = 2
 """The maximum depth to which foreign keys are followed. References can form a cycle."""
 
-ComparedRow: TypeAlias = frozenset[tuple[Leaf, int]]
+ComparedRow: TypeAlias = frozenset[tuple[Leaf, int]]  # noqa: UP040
 """A row in comparable form: a multiset of its scalar values, as (value, count) pairs."""
 
-ComparedState: TypeAlias = frozenset[tuple[ComparedRow, int]]
+type ComparedState = frozenset[tuple[ComparedRow, int]]
 """A run's database changes as (row, count) pairs. The count is positive for added rows, and
 negative for removed rows.
 """

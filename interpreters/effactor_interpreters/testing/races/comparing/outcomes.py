@@ -1,7 +1,5 @@
 """`Outcome`: the results of some operations and the rows that they leave, as plain data."""
 
-from __future__ import annotations
-
 import json
 import math
 import re
@@ -13,16 +11,16 @@ from dataclasses import dataclass, field
 from decimal import Decimal
 from functools import cached_property
 from http import HTTPStatus
-from typing import Any, Final, NamedTuple, TypeAlias, cast, override
+from typing import Any, Final, NamedTuple, cast, override
 from zlib import crc32
 
 from effactor._internal.quoting import class_of, repr_fields, without_addresses
 
-Place: TypeAlias = tuple[str, ...]
+type Place = tuple[str, ...]
 """The location of a value: the table, the column, and any keys or indexes into the column's JSON.
 """
 
-Row: TypeAlias = tuple[Hashable, ...]
+type Row = tuple[Hashable, ...]
 """The values of a row, exactly as the database returned them."""
 
 RESULT: Final = "result"
@@ -216,7 +214,7 @@ class Table:
         return next((row for row in self.rows if str(row[index]) == str(value)), None)
 
 
-Tables: TypeAlias = Mapping[str, Table]
+type Tables = Mapping[str, Table]
 
 
 def observed_table(value: object) -> Table:

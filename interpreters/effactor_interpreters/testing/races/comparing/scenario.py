@@ -4,8 +4,6 @@ A database is read when a run is about to send it the first statement. So nobody
 SQLite files, and a database that the operations do not use is never touched.
 """
 
-from __future__ import annotations
-
 import asyncio
 import inspect
 from collections.abc import Callable, Coroutine, Generator, Sequence
@@ -18,7 +16,6 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 from effactor._internal.context_managers import contextmanager
 from effactor._internal.lazy_annotations import signature
 from effactor._internal.quoting import quoted
-from effactor._internal.typevars import A
 from effactor.programs._program import Program
 from effactor_interpreters.simulation.sandbox.escapes import escape
 from effactor_interpreters.simulation.sandbox.guard import current_campaign
@@ -44,8 +41,8 @@ from effactor_interpreters.testing.races.comparing.serial_outcomes import NAMES
 if TYPE_CHECKING:
     from effactor_interpreters.simulation.scenario.simulation import Simulation
 
-Operation: TypeAlias = Program[Any, Any] | Callable[[], object]
-Hook: TypeAlias = Program[Any, Any] | Callable[..., object]
+Operation: TypeAlias = Program[Any, Any] | Callable[[], object]  # noqa: UP040
+type Hook = Program[Any, Any] | Callable[..., object]
 
 _TIME_STEP: Final = 1.012345
 """How many seconds we shift the clock for each repetition of a sequential run.
@@ -187,7 +184,7 @@ class _Callable:
         return await resolve_result(sim, result)
 
 
-async def in_thread(function: Callable[[], A]) -> A:
+async def in_thread[A](function: Callable[[], A]) -> A:
     """Call a function in a new thread, which has no context variables and no thread-local data."""
     executor = ThreadPoolExecutor(1)
     try:

@@ -5,20 +5,21 @@ as when a database's clock has a resolution of one second. Also, a rate limiter 
 refuse requests in later runs.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import replace
 from itertools import pairwise, permutations
-from typing import TYPE_CHECKING, Any, Final, TypeAlias
+from typing import TYPE_CHECKING, Any, Final
 
+from effactor_interpreters.simulation.choices.conditions import Conditions
 from effactor_interpreters.simulation.choices.script import FollowingChoices, default
 from effactor_interpreters.simulation.errors import NotComparable
 from effactor_interpreters.simulation.exploration.search_loop import SearchOutcome, search
 from effactor_interpreters.simulation.exploration.trials import Trials, without_gc
 from effactor_interpreters.simulation.scenario.arguments import as_scenario
 from effactor_interpreters.simulation.scenario.run import MAX_STEPS, Setup, SimulatedRun
+from effactor_interpreters.simulation.scenario.simulation import Simulation
+from effactor_interpreters.simulation.strategies.strategy import Strategy
 from effactor_interpreters.testing.races.comparing.errors import RaceFound
 from effactor_interpreters.testing.races.comparing.outcomes import Outcome
 from effactor_interpreters.testing.races.comparing.serial_outcomes import (
@@ -28,12 +29,9 @@ from effactor_interpreters.testing.races.comparing.serial_outcomes import (
 from effactor_interpreters.testing.races.comparing.statement_orders import StatementOrders
 
 if TYPE_CHECKING:
-    from effactor_interpreters.simulation.choices.conditions import Conditions
-    from effactor_interpreters.simulation.scenario.simulation import Simulation
-    from effactor_interpreters.simulation.strategies.strategy import Strategy
     from effactor_interpreters.testing.races.comparing.scenario import RaceScenario
 
-Order: TypeAlias = tuple[int, ...]
+type Order = tuple[int, ...]
 
 CONFIRMATIONS: Final = 3
 """How many extra times each serial order runs to confirm a finding."""

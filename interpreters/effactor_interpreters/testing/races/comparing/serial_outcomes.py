@@ -12,8 +12,6 @@ Invariant: a finding never shows a string from a database, nor any value from a 
 suggests a secret.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Hashable, Iterable, Iterator, Sequence
 from decimal import Decimal

@@ -18,15 +18,14 @@ Rejected: partial-order reduction. It treats a whole server as one object, and s
 orders for two short transactions.
 """
 
-from __future__ import annotations
-
 import heapq
 import re
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Sequence
 from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias, override
 
-from effactor_interpreters.simulation.events.events import Firing
+from effactor.traces._record import TraceRecord
+from effactor_interpreters.simulation.events.events import Firing, SimulatedEvent
 from effactor_interpreters.simulation.servers.requests import (
     DatabaseRequest,
     ProtocolAction,
@@ -37,11 +36,9 @@ from effactor_interpreters.testing.races.comparing.serial_outcomes import NAMES
 from effactor_interpreters.testing.races.comparing.statements import bare_name, words_of
 
 if TYPE_CHECKING:
-    from effactor.traces._record import TraceRecord
-    from effactor_interpreters.simulation.events.events import SimulatedEvent
     from effactor_interpreters.simulation.scenario.recording import RecordedChoices
 
-Schedule: TypeAlias = tuple[int, ...]
+Schedule: TypeAlias = tuple[int, ...]  # noqa: UP040
 
 _POLLING_THRESHOLD: Final = 200
 """The number of consecutive steps or statements after which we assume that code is polling.

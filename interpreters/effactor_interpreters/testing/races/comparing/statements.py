@@ -4,8 +4,6 @@ These functions match words and do not parse SQL. No verdict depends on them. Th
 choose pairs, to find out who wrote a column, and to select advice.
 """
 
-from __future__ import annotations
-
 import re
 from functools import lru_cache
 from typing import Final

@@ -11,8 +11,6 @@ A service such as GraphQL logs a crash and answers 200. A logged exception count
 * the request's writes are missing.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from dataclasses import replace
 from http import HTTPStatus

@@ -9,8 +9,6 @@ Rejected: identifying a finding by its columns alone. Accepting `wallet.balance`
 then accept a new route that loses money.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from typing import Final, NamedTuple, override

@@ -19,8 +19,6 @@ an audit log.
 Invariant: if the stale read is uncertain, we suggest an SQL fix only for a database error.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Iterable, Sequence
 from decimal import Decimal

@@ -26,12 +26,10 @@ Rejected: undoing the earlier request in the state before the later one. That st
 first user's session, because Django deletes it when the same client logs in again.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Hashable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from typing import Final, NamedTuple, TypeAlias
+from typing import Final, NamedTuple
 
 from effactor_interpreters.simulation.choices.servers import ServerUrl
 from effactor_interpreters.testing.races.capture import django_support
@@ -47,7 +45,7 @@ from effactor_interpreters.testing.races.comparing.statements import (
 )
 from effactor_interpreters.testing.races.racing.pairs import Start, has_unseen_statements
 
-_Database: TypeAlias = ServerUrl | str
+type _Database = ServerUrl | str
 """The URL of a server database, or the name of an SQLite database."""
 
 _REDIS: Final = "redis:"

@@ -17,8 +17,6 @@ https://github.com/pallets/flask/blob/3.1.3/src/flask/app.py
 https://github.com/Kludex/starlette/blob/1.11.2/starlette/routing.py
 """
 
-from __future__ import annotations
-
 import re
 import sys
 from collections.abc import Callable, Iterable, Sequence

@@ -21,15 +21,13 @@ Invariants:
 Rejected: always forking for each run. With a large application, that took three times as long.
 """
 
-from __future__ import annotations
-
 import sqlite3
 from collections.abc import Callable, Collection, Iterable, Sequence
 from contextlib import ExitStack, suppress
 from dataclasses import replace
 from functools import partial
 from http import HTTPStatus
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias
+from typing import Any, Final, NamedTuple, TypeAlias
 
 from effactor._internal.applications import add_application
 from effactor.actors._errors import Deadlock
@@ -38,6 +36,7 @@ from effactor_interpreters.simulation.drivers.installation import patch_drivers
 from effactor_interpreters.simulation.errors import NotComparable
 from effactor_interpreters.simulation.reports.statement_order import statement_cause
 from effactor_interpreters.simulation.sandbox.guard import current_campaign, guarded
+from effactor_interpreters.simulation.scenario.simulation import Simulation
 from effactor_interpreters.testing.races.capture.child_process import ChildFailed
 from effactor_interpreters.testing.races.capture.operations import Change, changes_between
 from effactor_interpreters.testing.races.capture.own_connections import (
@@ -104,9 +103,6 @@ from effactor_interpreters.testing.races.racing.stale_reads import (
 )
 from effactor_interpreters.testing.server_options import without_passwords
 
-if TYPE_CHECKING:
-    from effactor_interpreters.simulation.scenario.simulation import Simulation
-
 _UNTRIED_WRITES: Final = "not every switch before a write was tried; raise --effactor-schedules"
 _ONLY_ONCE: Final = "if a mock or a cache in memory answers only once, let it answer twice"
 _NEVER_INTERLEAVED: Final = (
@@ -137,7 +133,7 @@ class Assignment(NamedTuple):
     used_up: str = ""
 
 
-RaceMessage: TypeAlias = PairResult | None
+RaceMessage: TypeAlias = PairResult | None  # noqa: UP040
 """A message from the child process: the final result, or None as a heartbeat for each run."""
 
 

@@ -4,8 +4,6 @@ Each run takes place in a forked process, and comes back as plain data. `pair_ra
 runs are made, and what their outcomes mean.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Generator, Iterable, Mapping, Sequence
 from contextlib import ExitStack, closing
 from dataclasses import dataclass, field
@@ -14,11 +12,12 @@ from functools import partial
 from mmap import mmap
 from pathlib import Path
 from tempfile import TemporaryDirectory, mkdtemp
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar, override
+from typing import Any, Final, NamedTuple, override
 
 from effactor._internal.context_managers import contextmanager
 from effactor._internal.quoting import error_text
 from effactor.actors._errors import Deadlock
+from effactor.traces._record import TraceRecord
 from effactor_interpreters.simulation.choices.conditions import Conditions
 from effactor_interpreters.simulation.choices.script import Chooser
 from effactor_interpreters.simulation.choices.servers import RealServers, ServerUrl
@@ -27,6 +26,7 @@ from effactor_interpreters.simulation.exploration.trials import without_gc
 from effactor_interpreters.simulation.sandbox.escapes import LOOP_IN_THREAD, escape
 from effactor_interpreters.simulation.scenario.run import MAX_STEPS, Setup
 from effactor_interpreters.simulation.scenario.server_setup import claim
+from effactor_interpreters.simulation.scenario.simulation import Simulation
 from effactor_interpreters.simulation.servers.requests import DatabaseRequest, RequestOutcome
 from effactor_interpreters.simulation.stepping.simulated_world import current_world
 from effactor_interpreters.testing.races.capture.child_process import ChildProcess
@@ -54,12 +54,6 @@ from effactor_interpreters.testing.races.racing.report import ReportOptions
 from effactor_interpreters.testing.races.racing.run_state import RunState
 from effactor_interpreters.testing.races.racing.separate_memory import SeparateMemory
 from effactor_interpreters.testing.races.racing.workers import TwoWorkers
-
-if TYPE_CHECKING:
-    from effactor.traces._record import TraceRecord
-    from effactor_interpreters.simulation.scenario.simulation import Simulation
-
-T = TypeVar("T")
 
 RUN_SECONDS: Final = 60.0
 """The time limit for one run, in real seconds. We assume that a slower run hangs."""
@@ -289,7 +283,7 @@ class PairRuns:
             except DatabaseAccessError as error:
                 raise NotCombined(str(error)) from None
 
-    def call_in_fork(self, function: Callable[[], T]) -> T:
+    def call_in_fork[T](self, function: Callable[[], T]) -> T:
         """Call *function* in a forked process. Nested calls reuse that process."""
         if self._is_in_fork:
             self._tick()

@@ -19,8 +19,6 @@ parameters. If the request does not work there, the serial runs drop it, so a wr
 finding. Each operation chooses at most two partners, so the number of pairs grows only linearly.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace

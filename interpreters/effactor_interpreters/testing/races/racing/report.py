@@ -3,11 +3,10 @@
 This module uses private names of pytest, which `private_names` checks.
 """
 
-from __future__ import annotations
-
 import ast
 import inspect
 import re
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from functools import cache, partial
 from pathlib import Path
@@ -16,8 +15,12 @@ from traceback import FrameSummary, extract_tb
 from typing import TYPE_CHECKING, Final, NamedTuple
 from zlib import crc32
 
+import pytest
+
 from effactor._internal.quoting import text_for_report
+from effactor.traces._steps import SourceLine
 from effactor_interpreters.fibers.diagnosis.user_code import is_user_file
+from effactor_interpreters.simulation.choices.servers import RealServers
 from effactor_interpreters.simulation.exploration.explore import (
     SimulationFailure,
     failure_of,
@@ -25,22 +28,16 @@ from effactor_interpreters.simulation.exploration.explore import (
 )
 from effactor_interpreters.simulation.exploration.watching import observe
 from effactor_interpreters.simulation.reports.failure_page import compare_runs
+from effactor_interpreters.simulation.reports.statement_order import StatementCause
 from effactor_interpreters.simulation.scenario.run import MAX_STEPS
+from effactor_interpreters.simulation.scenario.simulation import Simulation
 from effactor_interpreters.testing.races.comparing.errors import RaceFound
 from effactor_interpreters.testing.races.comparing.serial_outcomes import NAMES
+from effactor_interpreters.testing.races.racing.findings import Finding
 from effactor_interpreters.testing.races.racing.fixes import Evidence, fix_for
 from effactor_interpreters.testing.server_options import without_passwords
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Sequence
-
-    import pytest
-
-    from effactor.traces._steps import SourceLine
-    from effactor_interpreters.simulation.choices.servers import RealServers
-    from effactor_interpreters.simulation.reports.statement_order import StatementCause
-    from effactor_interpreters.simulation.scenario.simulation import Simulation
-    from effactor_interpreters.testing.races.racing.findings import Finding
     from effactor_interpreters.testing.races.racing.pairs import PairName, Start
 
 _TWO_PROCESSES: Final = (

@@ -1,11 +1,11 @@
 """`RunState`: track logged errors, mocks and users while two recorded requests are resent."""
 
-from __future__ import annotations
-
 import logging
 import sys
 from typing import TYPE_CHECKING, NamedTuple
+from unittest.mock import Mock
 
+from effactor_interpreters.simulation.internals.patches import Patches
 from effactor_interpreters.testing.races.capture import django_support
 from effactor_interpreters.testing.races.capture.mock_answers import (
     rewound,
@@ -16,9 +16,6 @@ from effactor_interpreters.testing.races.capture.own_connections import current_
 from effactor_interpreters.testing.races.racing.owners import StatementOwners, watch_endpoints
 
 if TYPE_CHECKING:
-    from unittest.mock import Mock
-
-    from effactor_interpreters.simulation.internals.patches import Patches
     from effactor_interpreters.testing.races.racing.pairs import Start
     from effactor_interpreters.testing.races.racing.workers import TwoWorkers
 

@@ -12,8 +12,6 @@ Rejected:
 * Following the objects of libraries to any depth. They lead to the simulator's own state.
 """
 
-from __future__ import annotations
-
 import gc
 import sys
 from collections import deque
@@ -23,7 +21,7 @@ from functools import cache
 from itertools import chain
 from operator import is_
 from types import CellType, FunctionType, ModuleType, SimpleNamespace
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from effactor._internal.attributes import variables_of
 from effactor._internal.quoting import class_of
@@ -31,10 +29,10 @@ from effactor_interpreters.fibers.diagnosis.user_code import is_user_file
 from effactor_interpreters.simulation.exploration.trials import without_gc
 from effactor_interpreters.storage.lazy_user_imports import load_lazy_imports
 
-_Holder: TypeAlias = Any
+type _Holder = Any
 """An object of any class, whose contents `_contents_of` can read."""
 
-_Contents: TypeAlias = list[object]
+type _Contents = list[object]
 """The items of a collection. For a dict or a class, names and values take turns."""
 
 _CACHED_FUNCTION: Final[type[object]] = type(cache(len))

@@ -1,11 +1,10 @@
 """Find the *stale read* in a race: the query whose result the other request made outdated."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
+from effactor.traces._record import TraceRecord
 from effactor_interpreters.simulation.reports.facts import RacingStatement
 from effactor_interpreters.simulation.reports.statement_order import StatementCause
 from effactor_interpreters.simulation.servers.requests import RequestRole
@@ -16,9 +15,6 @@ from effactor_interpreters.testing.races.comparing.statements import (
     names_table,
     written_tables,
 )
-
-if TYPE_CHECKING:
-    from effactor.traces._record import TraceRecord
 
 _READ: Final = re.compile(r"(?i)(?:select|[hm]?get|hgetall|exists|smembers|[lz]range)\b")
 # SQL that begins with a parenthesis is a query, such as `(SELECT ...) UNION (SELECT ...)`.

@@ -18,10 +18,9 @@ Rejected:
 * Two real processes: the simulator could not order their statements.
 """
 
-from __future__ import annotations
-
 import asyncio
 import sys
+from collections.abc import Generator
 from functools import partial
 from itertools import groupby
 from typing import TYPE_CHECKING, Any, Final
@@ -31,15 +30,12 @@ from effactor_interpreters.fibers.diagnosis.source_lines import frames_of
 from effactor_interpreters.fibers.diagnosis.user_code import is_user_file
 from effactor_interpreters.simulation.internals.asyncio_internals import switch_loop
 from effactor_interpreters.simulation.internals.handles import SimulatedHandle
-from effactor_interpreters.simulation.sandbox.threads.calls import SimulatedPool
+from effactor_interpreters.simulation.sandbox.threads.calls import SimulatedPool, ThreadCall
 from effactor_interpreters.simulation.sandbox.threads.pools import reraise
 from effactor_interpreters.testing.races.comparing.serial_outcomes import NAMES
 
 if TYPE_CHECKING:
-    from collections.abc import Generator
-
     from effactor_interpreters.simulation.sandbox.tasks import SimulatedTask
-    from effactor_interpreters.simulation.sandbox.threads.calls import ThreadCall
     from effactor_interpreters.simulation.stepping.simulated_world import SimulatedWorld
     from effactor_interpreters.testing.races.racing.separate_memory import SeparateMemory
 

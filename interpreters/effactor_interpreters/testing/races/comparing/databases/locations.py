@@ -1,7 +1,5 @@
 """Chooses the class of a database by its location."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from effactor_interpreters.simulation.choices.servers import ServerUrl

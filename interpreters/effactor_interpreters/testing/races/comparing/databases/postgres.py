@@ -2,8 +2,6 @@
 
 # ruff: noqa: S608 - the names in these statements come from the catalog, and are quoted
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
@@ -11,7 +9,7 @@ from contextlib import closing, suppress
 from dataclasses import replace
 from decimal import Decimal
 from functools import partial
-from typing import Any, Final, NamedTuple, TypeVar, override
+from typing import Any, Final, NamedTuple, override
 
 from effactor._internal.arguments import import_optional
 from effactor_interpreters.simulation.choices.servers import ServerUrl
@@ -31,9 +29,6 @@ from effactor_interpreters.testing.races.comparing.databases.snapshots import (
 )
 from effactor_interpreters.testing.races.comparing.generated import MIN_GENERATED_INTEGER
 from effactor_interpreters.testing.races.comparing.outcomes import Column, Table
-
-T = TypeVar("T")
-
 
 _RELATIONS: Final = r"""
 WITH own AS (
@@ -186,7 +181,7 @@ class PostgresDatabase(ServerDatabase):
         )
         return rows
 
-    def _run(self, call: Callable[[Any], Awaitable[T]]) -> T:
+    def _run[T](self, call: Callable[[Any], Awaitable[T]]) -> T:
         async def connected() -> T:
             if self._connection is None:
                 # With `row_security` off, a row-level security policy raises an error instead of

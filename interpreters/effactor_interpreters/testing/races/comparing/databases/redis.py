@@ -1,7 +1,5 @@
 """Reads a Redis database as tables, and restores its keys."""
 
-from __future__ import annotations
-
 import json
 import re
 from operator import itemgetter

@@ -1,21 +1,19 @@
 """`Snapshot`, and the interface of the databases that read and restore one."""
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, Final, NamedTuple, TypeAlias
+from typing import Any, Final, NamedTuple
 
 from effactor_interpreters.simulation.choices.servers import ServerUrl
 from effactor_interpreters.testing.races.comparing.generated import MIN_GENERATED_INTEGER
 from effactor_interpreters.testing.races.comparing.outcomes import Table
 
-Location: TypeAlias = ServerUrl | Path
+type Location = ServerUrl | Path
 """Where a database is: the URL of a server database, or the path of an SQLite file."""
 
-Fetch: TypeAlias = Callable[[str], Sequence[Sequence[Any]]]
+type Fetch = Callable[[str], Sequence[Sequence[Any]]]
 """Runs a query without parameters, and returns its rows."""
 
 MAX_ROWS: Final = 20_000

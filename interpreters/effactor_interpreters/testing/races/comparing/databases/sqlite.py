@@ -2,8 +2,6 @@
 
 # ruff: noqa: S608 - the names in these statements come from the catalog, and are quoted
 
-from __future__ import annotations
-
 import os
 import sqlite3
 from collections.abc import Callable, Generator
