@@ -8,7 +8,7 @@ no interpreter. The work of a large command has modules of its own.
 * `_targets`: imports a MODULE:NAME argument, also from the current folder
 * `_workflow_calls`: parses the call in `runs signal --start`, and finds a workflow by name
 * `_tracebacks`: removes library frames from a traceback
-* `_run`, `_input_lines`: `effactor run`, which runs one program on asyncio; its `--input` file
+* `_run`: `effactor run`, which runs one program on asyncio; its `--input` file
 * `_runs`: `effactor runs`, whose commands inspect, follow, signal and repair durable runs
 * `_run_reports`, `_run_changes`, `_run_check`: the work of those commands; when a change asks for
   confirmation

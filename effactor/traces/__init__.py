@@ -5,7 +5,6 @@
 # * `_trace`, `_record`: `Trace`; one event, and its description in words
 # * `_shape`: the timeouts, retries, cleanups and branches that enclose the records of a dry run
 # * `_folding`: which records of a long trace a diagram draws
-# * `_errors`: adds the attributes of an error to its text, in the pictures of a dry run
 # * `_tree`: a trace as text, which is what `print` shows
 # * `_formats`: a trace as JSON and as Mermaid, with their limits and escapes
 # * `_steps`: which records become rows of the HTML diagram; an ask and its reply are one row

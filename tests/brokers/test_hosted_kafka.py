@@ -13,8 +13,8 @@ from effactor.brokers import KafkaBroker
 from effactor.stream_agents import App
 from effactor.topics import Subscription, topic
 from effactor_interpreters.brokers.kafka import transactions
+from effactor_interpreters.brokers.kafka.broker import INTERNAL_SETTINGS
 from effactor_interpreters.brokers.kafka.clients import ClientFactory
-from effactor_interpreters.brokers.kafka.internal_settings import INTERNAL_SETTINGS
 
 # The rules depend on how a topic's name begins, so that one server stands for several services.
 # Those of "msk" are from https://docs.aws.amazon.com/msk/latest/developerguide/serverless-config.html

@@ -22,8 +22,8 @@ from effactor import ActorSystem, MailboxFull, ThreadedMailbox
 from effactor.actors import ActorContext, CancellationToken, RestForOneStrategy, SendOptions
 from effactor.topics import Prefix, Subscription, topic
 from effactor_interpreters.runtime.system.actor_system import system_of
-from effactor_interpreters.runtime.topics.group_leases import LeaseRenewals
-from effactor_interpreters.runtime.topics.subscription_index import SubscriptionIndex
+from effactor_interpreters.runtime.topics.group_retries import LeaseRenewals
+from effactor_interpreters.runtime.topics.subscriptions import SubscriptionIndex
 
 # Only the lines of this thread are counted. For a tell from another one, those are the turns of the
 # loop, whose number depends on the machine. It has a test of its own below.

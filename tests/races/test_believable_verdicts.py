@@ -9,7 +9,7 @@ from typing import Final
 import pytest
 from race_sessions import baseline_in, failed_tests, kinds_in, output_of, reason_for, report_on
 
-from effactor_interpreters.testing.races.capture.users import Credentials
+from effactor_interpreters.testing.races.capture.requests import Credentials
 
 pytestmark = pytest.mark.process
 

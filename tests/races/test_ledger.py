@@ -12,9 +12,8 @@ from effactor_interpreters.testing.races import ledger as reasons
 from effactor_interpreters.testing.races.capture.child_process import Inherited
 from effactor_interpreters.testing.races.capture.operations import Change, Operation, TargetRow
 from effactor_interpreters.testing.races.capture.recording import RecordedRequest, SkipReason, State
-from effactor_interpreters.testing.races.capture.requests import Content, SentRequest
+from effactor_interpreters.testing.races.capture.requests import Content, Credentials, SentRequest
 from effactor_interpreters.testing.races.capture.routes import leads_to
-from effactor_interpreters.testing.races.capture.users import Credentials
 from effactor_interpreters.testing.races.comparing.outcomes import Response
 from effactor_interpreters.testing.races.ledger import Entry, Ledger
 from effactor_interpreters.testing.races.racing.findings import (

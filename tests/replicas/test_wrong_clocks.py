@@ -19,7 +19,7 @@ from effactor_interpreters.live.world import LiveWorld
 from effactor_interpreters.runtime.outbox.receivers import Receivers
 from effactor_interpreters.runtime.system.actor_system import system_of
 from effactor_interpreters.storage.outbox import entries as outbox
-from effactor_interpreters.storage.postgres.server_clock import ServerClock
+from effactor_interpreters.storage.postgres.database import ServerClock
 
 HOUR: Final = 3600.0
 

@@ -20,7 +20,7 @@ from simulation.test_fault_reports import DIARY, assert_window_is_true, failure_
 from effactor import Actor, ActorStopped
 from effactor.faults import Faults
 from effactor.interpreters import Simulation, SimulationFailure, explore, replay, simulate
-from effactor_interpreters.simulation.events.packet_words import readable_words
+from effactor_interpreters.simulation.events.packets import readable_words
 
 ADDRESS = ("127.0.0.1", 7000)
 

@@ -5,7 +5,7 @@ from contextlib import contextmanager
 
 import pytest
 
-from effactor_interpreters.runtime.topics.group_leases import LeaseRenewals
+from effactor_interpreters.runtime.topics.group_retries import LeaseRenewals
 
 
 def _renew_nothing(*_arguments: object) -> None:

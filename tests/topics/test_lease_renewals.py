@@ -2,7 +2,7 @@
 
 from unittest.mock import Mock
 
-from effactor_interpreters.runtime.topics.group_leases import LeaseRenewals
+from effactor_interpreters.runtime.topics.group_retries import LeaseRenewals
 
 
 def test_forgetting_an_earlier_batch_keeps_the_lease_of_a_later_one() -> None:

@@ -7,7 +7,6 @@
 # * `_agents`: `RoutedAgent`, `ClosureAgent`, their decorators, and which handler gets a message
 # * `_instances`: builds each agent once, from its builder, and keeps it when the engine stops
 # * `_actors`: the actor behind each agent, and whether its handlers may overlap
-# * `_held_messages`: messages wait for `start` or `process_next`; the warning if they wait long
 # * `_ids`: ids and channels, and which names are valid; subscriptions, and who receives a message
 # * `_contexts`: what handlers, builders and middleware are given; `CancellationToken`
 # * `_observer`: log records and spans; the errors of handlers that no caller has seen

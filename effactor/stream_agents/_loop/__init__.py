@@ -6,7 +6,6 @@
 * `attempts`: decides whether a failure leads to a retry, a pause, a dead letter, or the agent's end
 * `failures`: the errors that `attempts` treats specially
 * `waiting`: the batches that wait during a pause or a restore
-* `lists`: collects the lists for `stream.batch`
 * `events`: `Event`, with key, timestamp and headers
 * `routes`: the header with the offsets that an event had before `group_by` or `through`
 * `extensions`: the interfaces through which tables, windows and joins plug in

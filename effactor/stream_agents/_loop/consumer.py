@@ -41,13 +41,13 @@ Rejected designs:
   would need a hook that only this class uses.
 """
 
-from asyncio import Future
+from asyncio import AbstractEventLoop, Future, TimerHandle
 from collections import deque
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, final
 
-from effactor.stream_agents._loop.lists import EventList
 from effactor.stream_agents._loop.routes import Route, RouteStep, path_of
 from effactor.stream_agents._loop.waiting import WaitingBatches
 from effactor.stream_agents._records.batches import MemberPartition, Position, TakenBatch
@@ -733,3 +733,49 @@ class _PlainEvents:
 
     def dead_letter(self, position: Position, target: str, reason: Callable[[str], str]) -> None:
         position.dead_letter(position.message, target, reason(position.id))
+
+
+# ------------------------------------------------------------ lists
+
+
+@final
+@dataclass(eq=False, repr=False)
+class EventList:
+    """The list that `stream.batch` is currently collecting.
+
+    Attributes:
+        wake: Called when the list's time is up.
+        size: The length of a full list, or 0 if the agent does not use `stream.batch`.
+        within: How many seconds after its first item an incomplete list is delivered.
+        last: The value of the most recent event, before steps such as `map` were applied.
+        is_due: Whether the list should be delivered even if it is not full.
+    """
+
+    loop: AbstractEventLoop
+    wake: Callable[[], None]
+    items: list[Any] = field(default_factory=list[Any])
+    size: int = 0
+    within: float = 0
+    last: Any = None
+    is_due: bool = False
+    _timer: TimerHandle | None = None
+
+    def add(self, item: Any) -> bool:
+        """Add an item; return whether the list is full."""
+        if not self.items:
+            self._timer = self.loop.call_later(self.within, self._flush)
+        self.items.append(item)
+        return len(self.items) == self.size
+
+    def _flush(self) -> None:
+        self.is_due = True
+        self.wake()
+
+    def end(self, *, is_due: bool) -> list[Any]:
+        """Return the collected items, and start a new, empty list."""
+        if self._timer is not None:
+            self._timer.cancel()
+        items = self.items
+        self.items = []
+        self.is_due = is_due
+        return items

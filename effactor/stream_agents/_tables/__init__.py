@@ -6,7 +6,6 @@
 * `drafts`: holds or discards uncommitted changes, detects in-place changes, and writes one record
   per key
 * `stores`: one partition of a table in memory, with its metadata; the definition of a table
-* `spares`: decoded copies of recent values, so that the next event need not decode them
 * `values`: the values of a table as JSON, and which values are refused
 * `lost_attributes`: finds the public attributes of a dataclass that are not fields
 * `assignment`: after a rebalance, decides which partitions are kept, dropped, or restored before an

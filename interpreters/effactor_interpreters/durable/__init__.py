@@ -9,7 +9,6 @@ Each group imports only from itself and the groups below it. The API:
 * `checking`: `Durable.check`, which replays the unfinished runs before a deployment
 * `actor_checking`: for `check`, decodes what persistent actors have stored, and counts the problems
 * `step_checking`: for `check`, decodes the checkpoints and records of steps that a run may repeat
-* `shortened_timeouts`: for `check`, finds a run that new code would put past its deadline
 * `system_runs`: the open `Durable`s of a system, for its shutdown, its dump and the gauges
 
 The engines:

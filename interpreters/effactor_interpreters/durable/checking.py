@@ -4,8 +4,11 @@
 """
 
 import asyncio
+import math
 from collections.abc import Callable
-from typing import TYPE_CHECKING, final, override
+from contextlib import suppress
+from itertools import chain, repeat
+from typing import TYPE_CHECKING, Final, final, override
 
 from effactor._internal.quoting import quoted
 from effactor.programs._errors import RunStuck
@@ -22,16 +25,17 @@ from effactor_interpreters.durable.machine.held_exceptions import CodeMismatch, 
 from effactor_interpreters.durable.machine.python_cleanup import RefusedBlock, cleanup_steps_from
 from effactor_interpreters.durable.machine.state_machine import Machine
 from effactor_interpreters.durable.performing.run_steps import StartRun
-from effactor_interpreters.durable.records.events import EXIT_SIGNAL
+from effactor_interpreters.durable.records.events import EXIT_SIGNAL, Reaction
 from effactor_interpreters.durable.records.formats import (
     RunTooNew,
     needs_later_release,
 )
-from effactor_interpreters.durable.shortened_timeouts import shortened_timeout
 from effactor_interpreters.durable.step_checking import StepChecker, repeated_steps
 
 if TYPE_CHECKING:
+    from effactor_interpreters.durable.engine import StoredTimers
     from effactor_interpreters.durable.machine.environment import Environment
+    from effactor_interpreters.durable.machine.timers import RunTimer
     from effactor_interpreters.storage.store import Store
 
 
@@ -209,3 +213,65 @@ def _decode_unread(machine: Machine, snapshot: RunSnapshot) -> None:
         except Undecodable as error:
             reason = f"it has a signal that it has not received yet: {error}"
             raise RunStuck(machine.run, reason) from None
+
+
+# ------------------------------------------------------------ shortened timeouts
+#
+# Find the timeout that new code would fire as soon as it continues a run, for `check`.
+#
+# An open timer has the length that the current code gives it, counted from its original start: see
+# `machine.timers`. So a deploy can put a waiting run past its deadline. The run fits the new code,
+# and still loses the signal that would have been in time.
+#
+# We report a timer only if the deploy is the cause. A timer that the old code has let become
+# overdue too, as during a downtime, must not block the deploy that brings the workers back.
+
+_ROUNDING: Final = 0.001  # seconds by which two due times may differ, and still count as the same
+
+
+def shortened_timeout(machine: Machine, snapshot: RunSnapshot, now: float) -> RunTimer | None:
+    """Return a timeout that is overdue only because of the new code, or None.
+
+    A sleep counts as a timeout if its end cancels a step or a wait, as in a `race`.
+
+    *machine* has replayed *snapshot*. We feed it further events, so it must be discarded.
+    """
+    # The clock of a run that no worker has begun starts later.
+    if snapshot.timers is None or not snapshot.journal[0].is_settled:
+        return None
+    # The new code may get stuck after an event that we feed. `check` does not cover that code.
+    with suppress(RunStuck):
+        for timer in _newly_overdue(machine, snapshot.timers, now):
+            # A signal wins against a timeout if it was stored before the timeout was due.
+            for signal in snapshot.signals:
+                if signal.at <= timer.due and machine.is_awaited(signal.name):
+                    machine.signal(signal.name, signal.body, now, "")
+            if not machine.timers.is_open(timer):
+                continue
+            if timer.is_timeout or _cancels_a_wait(machine, timer, now):
+                return timer
+    return None
+
+
+def _newly_overdue(machine: Machine, stored: StoredTimers, now: float) -> list[RunTimer]:
+    """Return the overdue timers for which the old code had no timer that was due as early."""
+    # We know nothing about the timers that are missing from an incomplete list. So we assume the
+    # earliest possible time for them, which reports a run only if it has certainly changed.
+    known = stored.due_times
+    if not stored.is_complete and not machine.rules.stores_due_times:
+        known = [] if stored.wake is None else [stored.wake]
+    latest = math.inf if stored.is_complete else max(known, default=math.inf)
+    old_due_times = chain(known, repeat(latest))
+    old_due = next(old_due_times)
+    timers: list[RunTimer] = []
+    for timer in machine.timers.due_by(now):
+        if old_due <= timer.due + _ROUNDING:
+            old_due = next(old_due_times)
+        elif not timer.is_outdated:
+            timers.append(timer)
+    return timers
+
+
+def _cancels_a_wait(machine: Machine, sleep: RunTimer, now: float) -> bool:
+    machine.fire(sleep, now)
+    return bool(Reaction.loads(machine.take_events()[-1].reaction).cancelled)

@@ -21,12 +21,10 @@ Between them:
 * `calls`: remote procedure calls over a pipe, their cancellation, and the end of the connection
 * `messages`: messages, streamed replies and refs, which are sent as such calls
 * `pickling`: how values, refs and classes defined in a script are pickled
-* `reductions`: generic models and the few other values that their own pickle would change
 * `packets`: pickles whose large buffers are not copied
 * `copied_errors`: how exceptions are sent, even if they cannot be pickled
 * `persistent_sends`: forwards a persistent actor's outgoing messages to its outbox at home
 * `checkpoints`: gives a handler the same idempotency keys as at home; refuses to store checkpoints
-* `progress`: forwards a handler's progress entries to the log of its durable run
 
 The engines, with their options and defaults. Their interface is in runtime/state/hosts.py.
 

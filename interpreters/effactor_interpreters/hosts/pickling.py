@@ -12,11 +12,16 @@ attributes of an existing class:
 https://github.com/cloudpipe/cloudpickle/blob/v3.1.3/cloudpickle/cloudpickle.py
 """
 
+import sys
+from collections.abc import Callable
 from contextvars import ContextVar
+from decimal import Decimal
 from functools import partial
+from operator import getitem
 from typing import TYPE_CHECKING, Any, Final
 
 from effactor._internal.arguments import import_optional
+from effactor._internal.declared import NO_DEFAULT, declared_fields
 from effactor._internal.quoting import class_of, quoted
 from effactor.actors._ref import ActorRef, Unbound
 from effactor.actors._virtual import Address
@@ -24,7 +29,6 @@ from effactor.topics._errors import unencodable_as
 from effactor.topics._reasons import failing_part
 from effactor_interpreters.hosts.copied_errors import CopiedError, copy_error, rebuild_error
 from effactor_interpreters.hosts.packets import PROTOCOL, PacketWriter, unpack
-from effactor_interpreters.hosts.reductions import of_generic_model, reducer_of
 from effactor_interpreters.runtime.asking.streamed_reply import END
 from effactor_interpreters.runtime.state.hosts import HostPacket
 
@@ -179,3 +183,56 @@ def _class(number: int) -> object:
 
 def _end() -> object:
     return END
+
+
+# ------------------------------------------------------------ reductions
+
+type Reduction = tuple[object, ...]
+"""What `__reduce__` returns."""
+
+
+def reducer_of(cls: Any) -> Callable[[Any], Reduction] | None:
+    """Return the function that reduces the instances of *cls*, or None if their own is right."""
+    msgspec = sys.modules.get("msgspec")
+    if msgspec is not None and cls.__reduce__ is msgspec.Struct.__reduce__:
+        config = cls.__struct_config__
+        return _of_struct if config.omit_defaults or config.repr_omit_defaults else None
+    if cls.__reduce__ is Decimal.__reduce__ and cls is not Decimal:
+        return _of_decimal
+    return None
+
+
+def _of_decimal(number: Decimal) -> Reduction:
+    """Add the attributes of a subclass, which `Decimal` leaves out."""
+    return *number.__reduce__(), number.__getstate__()
+
+
+def of_generic_model(cls: type[Any]) -> Reduction | None:
+    """Let the receiver evaluate `Page[Item]`, which is a class if `Page` is a model of pydantic.
+
+    No module has that name, unless it has evaluated it at its top level. So the receiver would
+    find no such class, or get a copy that is not its own. See `create_generic_submodel`:
+    https://github.com/pydantic/pydantic/blob/v2.14.4/pydantic/_internal/_generics.py
+    """
+    generic = vars(cls).get("__pydantic_generic_metadata__")
+    if generic is None or generic["origin"] is None:
+        return None
+    return getitem, (generic["origin"], generic["args"])
+
+
+def _of_struct(struct: object) -> Reduction:
+    """Leave out the fields with their default, which `omit_defaults` recognizes by identity.
+
+    With a copy of its default, such a field would appear in the struct's JSON.
+    """
+    cls: Any = type(struct)
+    given = {
+        field.name: getattr(struct, field.name)
+        for field in declared_fields(cls) or ()
+        if field.default is NO_DEFAULT or getattr(struct, field.name) is not field.default
+    }
+    return _struct, (cls, given)
+
+
+def _struct(cls: type[Any], fields: dict[str, object]) -> object:
+    return cls(**fields)

@@ -41,8 +41,6 @@ The modules:
   are kept
 * `keys_and_entries`: the names of the keys, and the format of an entry
 * `connection`: turns URLs, clients and pools into settings; a single connection
-* `sentinels`: tells apart deployments with the same service name
-* `inactivity`: distinguishes a dead connection from a slow one
 * `encoding`: messages, replies and errors as JSON; which exception classes are rebuilt
 * `dead_letters`: lists, resends and drops dead letters, for `effactor mailbox`
 * `registry_store`, `errors`: `RedisRegistryStore`; `ServerFull`

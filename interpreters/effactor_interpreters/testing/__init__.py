@@ -9,7 +9,6 @@ The plugin's modules, from the highest level to the lowest:
 * `explore_marker`: sets up a test's shared fixtures, locks the servers, and runs the search
 * `scenario_runs`: replays a test's saved tokens, searches, and writes the report and the HTML page
 * `scenarios`: turns a pytest or unittest test into a scenario; recreates fixtures for each schedule
-* `plain_imports`: keeps pytest from rewriting effactor's own modules, which is slow
 * `pytest_internals`: checks that pytest has the private names that the plugin uses
 * `shared_loops`: detects that a test uses the real event loop of a shared fixture
 * `time_limit`: enforces pytest-timeout's limit during a search, and gives the search a part of it

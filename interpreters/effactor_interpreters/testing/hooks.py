@@ -7,13 +7,13 @@ of effactor only when a test needs it: see the invariants in `plugin`.
 import signal
 import sys
 from collections import Counter
-from collections.abc import Generator
-from contextlib import ExitStack, closing, contextmanager
+from collections.abc import Generator, Sequence
+from contextlib import ExitStack, closing, contextmanager, suppress
 from dataclasses import asdict
 from importlib import import_module
 from threading import current_thread, main_thread
-from types import FrameType
-from typing import TYPE_CHECKING
+from types import FrameType, ModuleType
+from typing import TYPE_CHECKING, Final
 
 import pytest
 
@@ -26,7 +26,6 @@ from effactor_interpreters.testing.options import (
     ini_settings,
     races_urls,
 )
-from effactor_interpreters.testing.plain_imports import PlainImports
 from effactor_interpreters.testing.regressions import change
 from effactor_interpreters.testing.selection import is_selection
 from effactor_interpreters.testing.server_options import without_passwords
@@ -46,6 +45,7 @@ from effactor_interpreters.testing.stash_keys import (
 from effactor_interpreters.testing.terminal import terminal_of
 
 if TYPE_CHECKING:
+    from importlib.machinery import ModuleSpec
     from pdb import Pdb
 
 
@@ -377,3 +377,44 @@ def _never(name: str) -> pytest.TestReport:
         longrepr=said,
         when="teardown",
     )
+
+
+# ------------------------------------------------------------ plain imports
+#
+# `PlainImports`: keeps pytest from rewriting the `assert` statements of effactor itself.
+#
+# pytest rewrites each module of a package that has a plugin. It then ignores the bytecode that the
+# installer has compiled, so the first simulated test in a new environment waits for seconds while
+# pytest parses 400 modules. Its own cache is also slower to read than Python's.
+#
+# pytest's way out is a word in the docstring of each module, which it finds only after it has
+# parsed that module. So we need this finder until a plugin can exempt a whole package:
+# https://docs.pytest.org/en/stable/how-to/writing_plugins.html#assertion-rewriting
+
+_OUR_MODULES: Final = ("effactor.", "effactor_interpreters.")
+
+
+class PlainImports:
+    """A finder for `sys.meta_path` that passes our modules to all finders but pytest's."""
+
+    @classmethod
+    def install(cls, config: pytest.Config) -> None:
+        finder = cls()
+        sys.meta_path.insert(0, finder)
+        config.add_cleanup(finder._uninstall)
+
+    def _uninstall(self) -> None:
+        with suppress(ValueError):  # a test may have replaced the list
+            sys.meta_path.remove(self)
+
+    def find_spec(
+        self, name: str, path: Sequence[str] | None, target: ModuleType | None = None, /
+    ) -> ModuleSpec | None:
+        if not name.startswith(_OUR_MODULES):
+            return None
+        # Those before us have had their turn.
+        for finder in sys.meta_path[sys.meta_path.index(self) + 1 :]:
+            is_of_pytest = type(finder).__module__.startswith("_pytest.")
+            if not is_of_pytest and (spec := finder.find_spec(name, path, target)) is not None:
+                return spec
+        return None

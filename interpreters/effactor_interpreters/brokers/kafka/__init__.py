@@ -10,7 +10,6 @@ The connection:
 
 * `broker`: `KafkaBroker`, its defaults, and the partition of a key
 * `settings`: checks the arguments, and reads the file of `config`; the timeouts that follow
-* `internal_settings`: the settings that `config` may not change, and why
 * `connection`, `cluster`: what one event loop has open, and the flush at its end; its clients, and
   the prefix of group ids for ACLs
 * `clients`, `tasks`: makes the clients of confluent-kafka; their tasks and threads

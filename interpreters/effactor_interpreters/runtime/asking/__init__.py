@@ -2,7 +2,6 @@
 
 * `ask`: sends an ask, on the sender's stack or by the mailbox; its timer and cancellation token
 * `subtasks`: gives a `Task` from a step or its agent an id that is stable across retries
-* `factory_snapshots`: tells whether two factories of agents with one digest hold the same objects
 * `asker`: chooses between an ask's own timeout and the system's default; who is waiting
 * `deadlocks`: finds asks and tells that wait in a cycle, and fails one with `Deadlock`
 * `streamed_reply`: the handler's end of a streamed reply, with its flow control (credits) and

@@ -9,7 +9,7 @@ Objects from higher layers of the runtime are typed by a `Protocol` here.
 An actor:
 
 * `cell`, `cell_extras`: what is kept for each actor; the fields that few actors need
-* `configuration`, `children`: the settings of a cell; what `context.children` returns
+* `configuration`: the settings of a cell
 * `restart_limit`: counts restarts against `max_restarts` and its window; the delay of the back-off
 * `mailbox`: the mailbox of an actor with settings; system messages come first; overflow
 * `blocked_senders`, `barriers`: senders that wait for room; system messages that wait their turn

@@ -4,13 +4,12 @@ Most actors have no children, watchers or settings, and never fail. So these fie
 on first use, which keeps their cells small.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Protocol, final, override
 from weakref import ReferenceType, ref
 
 from effactor.actors._ref import ActorRef
-from effactor_interpreters.runtime.state.children import ChildrenSnapshot
 
 if TYPE_CHECKING:
     from effactor_interpreters.fibers.context.variables import ThreadVariables
@@ -21,6 +20,55 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.restart_limit import Restarts
     from effactor_interpreters.runtime.state.system_messages import DeathNotice
     from effactor_interpreters.runtime.state.thread_turn import ThreadTurn
+
+
+# ------------------------------------------------------------ children
+
+
+class Child(Protocol):
+    """The part of a child actor's `Cell` that a snapshot needs."""
+
+    ref: ActorRef[Any]
+
+
+@final
+class ChildrenSnapshot(Mapping[str, ActorRef[Any]]):
+    """The refs of an actor's children by name, as they were when the snapshot was taken.
+
+    Most snapshots are dropped after one lookup. So a snapshot reads the actor's own dict, and
+    copies it only when a child is added or removed while the snapshot is still in use.
+    """
+
+    def __init__(self, children: Mapping[str, Child]) -> None:
+        self._children = children
+
+    def detach(self) -> None:
+        """Switch to a private copy of the actor's dict of children, before the actor changes it."""
+        self._children = dict(self._children)
+
+    @override
+    def __getitem__(self, name: str) -> ActorRef[Any]:
+        return self._children[name].ref
+
+    @override
+    def __iter__(self) -> Iterator[str]:
+        return iter(list(self._children))  # the actor's dict may change during the loop
+
+    @override
+    def __len__(self) -> int:
+        return len(self._children)
+
+    @override
+    def __repr__(self) -> str:
+        return repr(dict(self))
+
+    @override
+    def __reduce__(self) -> tuple[object, ...]:
+        """Copy and pickle the snapshot as a plain dict."""
+        return dict, (dict(self),)
+
+
+# ------------------------------------------------------------ cell extras
 
 
 # pyright cannot infer the type of `field(default_factory=dict)`. We can turn this check back on

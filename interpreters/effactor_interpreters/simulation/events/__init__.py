@@ -5,7 +5,6 @@
 * `in_flight`: which messages and replies may overtake each other, also with `delivery="network"`
 * `ready_events`: keeps those that may happen next from step to step
 * `packets`: what arrives at a socket, over TCP or UDP
-* `packet_words`: the first readable words of a packet, for reports
 * `timers`: which timers may fire out of order, within `jitter` and `max_delay`
 * `wake_ups`: which ready task or handler may resume, also with `order="asyncio"`; code that spins
   on `asyncio.sleep(0)`

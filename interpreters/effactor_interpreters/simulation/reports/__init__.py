@@ -6,7 +6,6 @@ Writing the reports:
 * `explain`: writes the text report with its replay command, and decides what fits on one screen
 * `diagram`: the sequence diagram in plain text; folds repeated rounds
 * `legend`: shortens the texts of a diagram, and spells them out below it
-* `mermaid`: the same diagram for Mermaid, with a legend
 * `nodes`: a node is one column, and a packet is an arrow; which events of a node are routine
 * `ticks`: finds the ticks of heartbeats, and chooses those that the diagrams fold
 * `differences`: the events that a passing run lacks, which no diagram folds

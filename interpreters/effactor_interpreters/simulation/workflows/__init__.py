@@ -7,7 +7,6 @@ explanation of a failure all work on the order of yield points, because a large 
 of events, but only a few dozen workflows.
 
 * `lineage`: which program, task or thread an event belongs to, and its ancestors
-* `library_calls`: which waits lie inside one call of a library
 * `tracking`: which events are yield points, and their names, which are the same in each schedule
 * `steering`: choosers that take the yield points in a planned order
 * `swaps`: the binary search for the two steps whose order decides a failure

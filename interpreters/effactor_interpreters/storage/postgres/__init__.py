@@ -17,7 +17,6 @@
 * `hints`: LISTEN and NOTIFY, which wake other processes before their next poll
 * `schema`: puts our tables into a schema of their own
 * `lockstep`: makes one transaction out of many, which share their round trips
-* `server_clock`: follows the clock of the server, on which the outbox has its times
 * `broadcast`: the notifications that carry topics for `broker=`; their pings, and the refusal of
   poolers
 

@@ -2,7 +2,6 @@
 
 * `database`: transactions share a commit; the wait for a lock; only one owner of a file's runs
 * `files`: the permissions of a new file; refuses a deleted, replaced or inherited one
-* `commit_thread`: the thread that waits for the disk
 
 Does not belong here: the SQL of actors and runs, which is written once for all databases.
 """

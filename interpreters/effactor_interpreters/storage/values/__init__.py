@@ -25,14 +25,12 @@ The modules:
 * `refusal`: the error that names the part which cannot be written or read
 * `forms`: the builtin types that JSON lacks, such as tuples, sets, bytes and dates
 * `objects`: fields as JSON; what happens when a class has gained or lost a field
-* `own_state`: which other attributes are stored if a class has its own `__getstate__`
 * `members`: the members of enums, also combined flags and those from `_missing_`
 * `type_arguments`: the tag of a generic model such as `Page[int]`, and how it is found again
 * `layouts`: which classes can be stored, their defaults; makes an instance without its constructor
 * `models`: supports pydantic's secrets, URLs, private state and serializers
 * `class_names`: the stored name of a class, and how it is found again, also after a rename
 * `checked_renames`: checks the argument `renames=`, and finds the classes that it names
-* `former_fields`: applies its entries for renamed, removed and converted fields
 * `exceptions`: the arguments, cause, notes and frames of an exception
 * `exception_classes`: substitutes for an exception's class that is local, or not imported
 * `omitted`: the placeholder for a part of an exception that could not be stored

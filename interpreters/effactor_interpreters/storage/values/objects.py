@@ -8,18 +8,24 @@ The first character of a key says what it holds:
 - `"?total"`: a declared field that has its constant default. Code that lacks the field ignores it,
   so a rollback can read it. It is stored all the same, so a changed default does not change it.
 - `"~total"`, also after `?`: a field that pydantic has serialized, with its repr.
-- `".name"`: another attribute, such as `__post_init__` sets. See `own_state` for those that a
-  class leaves out.
+- `".name"`: another attribute, such as `__post_init__` sets. See `attributes_of_copy` for those
+  that a class leaves out.
 - `"!repr"`: the repr, if the class has its own. Only that is shown, as it may hide any field.
 - `"!value"`: the builtin value of a subclass of `str` or the like, a URL, or a secret.
 - `"!set"`, `"!extra"` and `"!private"`: the rest of a pydantic model.
 """
 
 from collections.abc import Callable
-from types import NoneType
+from contextlib import suppress
+from types import FunctionType, NoneType
 from typing import TYPE_CHECKING, Any, Final
 
-from effactor._internal.attributes import can_be_attribute, members_of
+from effactor._internal.attributes import (
+    attributes_in_state,
+    can_be_attribute,
+    has_own_method,
+    members_of,
+)
 from effactor._internal.declared import NO_DEFAULT
 from effactor._internal.quoting import class_of, quoted
 from effactor.topics._renames import key_of_field
@@ -33,7 +39,6 @@ from effactor_interpreters.storage.values.layouts import (
     instance_maker,
     other_attributes,
 )
-from effactor_interpreters.storage.values.own_state import attributes_of_copy, has_own_getstate
 from effactor_interpreters.storage.values.refusal import (
     RefusedPart,
     TooLarge,
@@ -261,3 +266,63 @@ def _read_serialized(layout: Layout, name: str, data: object, reader: ValueReade
         raise RefusedPart(f"{layout.cls.__name__} is no longer a pydantic model; change it back")
     text, _repr = expect_list(reader.for_user_code.read(data), 2)
     return models.validated_field(layout.cls, name, expect(text, str))
+
+
+# ------------------------------------------------------------ own state
+#
+# The undeclared attributes that we store of an object whose class has its own `__getstate__`.
+#
+# They are those that a copy of the object would have. So a cache that `__getstate__` leaves out is
+# not stored, such as a hash, which is wrong in the next process. Reading calls no `__setstate__`,
+# because the data may be forged. So if that method sets such an attribute again, as to an empty
+# cache, the writer calls it on a scratch object, and stores what it has set.
+#
+# The fields are stored in any case, whatever the two methods do with them.
+
+
+def has_own_getstate(cls: Any) -> bool:
+    """Return whether the author of *cls*, or of one of its bases, has written a `__getstate__`."""
+    return has_own_method(cls, "__getstate__")
+
+
+def attributes_of_copy(value: Any, layout: Layout) -> dict[str, object]:
+    """Like `other_attributes`, but follow the `__getstate__` of *value*."""
+    attributes = other_attributes(value, layout)
+    if not attributes:
+        return attributes
+    try:
+        state = value.__getstate__()
+    except Exception:  # that is how a class forbids pickle, which we do not use
+        return attributes
+    in_state = attributes_in_state(state, is_model=layout.is_model)
+    kept = attributes
+    if in_state is not None:
+        if all(in_state.get(name, NO_DEFAULT) is attributes[name] for name in attributes):
+            return attributes
+        kept = {name: in_state[name] for name in attributes if name in in_state}
+    if has_own_method(layout.cls, "__setstate__"):
+        with suppress(Exception):
+            kept = other_attributes(_scratch_copy(value, state, layout), layout)
+        _refuse_hash(value, kept)
+    return kept
+
+
+def _scratch_copy(value: Any, state: object, layout: Layout) -> object:
+    fields: dict[str, object] = {name: getattr(value, name, NO_DEFAULT) for name in layout.fields}
+    plain = None if layout.base is None else layout.base.plain(value)
+    copy: Any = instance_maker(layout)(fields, plain)
+    copy.__setstate__(state)
+    return copy
+
+
+def _refuse_hash(value: object, attributes: dict[str, object]) -> None:
+    if type(members_of(class_of(value))["__hash__"]) is not FunctionType:
+        return
+    for name, content in attributes.items():
+        # A small number is its own hash in each process.
+        is_large_number = type(content) is int and content.bit_length() > 32  # noqa: PLR2004
+        if is_large_number and content == hash(value):
+            raise RefusedPart(
+                f"its __setstate__ keeps its hash in {name}, but the hash differs in the next "
+                "process; let __hash__ compute it on first use"
+            )

@@ -8,7 +8,6 @@
 * `world`: the simulation and the database of a trial; what each transaction has stored
 * `points`: the places at which a process may crash, limited in number for a step that polls
 * `awaits`: notices the awaits inside of a step, even those that never suspend
-* `sender`: sends the signals of a trial
 * `lost_answers`: which error a step gets in place of its lost answer
 * `outages`: lets a step fail in all its attempts, as in a cleanup, and resumes the stuck run
 * `history`: what the runs of a trial have done, such as steps that ran twice

@@ -15,7 +15,7 @@ trial without a crash lists its crash points as it runs.
 
 import asyncio
 import math
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextvars import copy_context
 from functools import partial
 from random import Random
@@ -47,7 +47,6 @@ from effactor_interpreters.storage.outbox.needs import Need
 from effactor_interpreters.testing.crash_sweep.history import TrialHistory
 from effactor_interpreters.testing.crash_sweep.outages import Outages
 from effactor_interpreters.testing.crash_sweep.points import PassedPoint, PointCounter
-from effactor_interpreters.testing.crash_sweep.sender import Sender
 from effactor_interpreters.testing.crash_sweep.subject import FILE, RUN
 from effactor_interpreters.testing.crash_sweep.trials import BEFORE, Point, RunMoment, Trial
 from effactor_interpreters.testing.crash_sweep.world import (
@@ -64,6 +63,7 @@ if TYPE_CHECKING:
         Release,
         Subject,
     )
+    from effactor_interpreters.testing.crash_sweep.trials import LateSignal
 
 
 MAX_TIMERS_WITHOUT_SIGNAL: Final = 40
@@ -628,3 +628,48 @@ def _description_of(status: RunStatus) -> str:
 def _is_users_signal(operation: Any) -> bool:
     """Return whether *operation* waits for a signal that the sweep may send, and not an actor."""
     return class_of(operation) is Signal and not operation.is_of_inbox
+
+
+# ------------------------------------------------------------ sender
+
+
+@final
+class Sender:
+    """Sends each of a trial's signals exactly once, regardless of crashes.
+
+    Attributes:
+        withheld: The unsent signal that the trial delays, and later signals of the same name.
+        came_late: A description of when the run got the withheld signals, or "" if it has not.
+    """
+
+    def __init__(
+        self,
+        signals: Sequence[GivenSignal],
+        late: LateSignal | None,
+        send: Callable[[GivenSignal], bool],
+    ) -> None:
+        """Split *signals* into those to send early and those to withhold.
+
+        *send* is the function that stores a signal. It returns False if the run has ended.
+        """
+        self.withheld: list[GivenSignal] = []
+        self.came_late: str = ""
+        self._early: list[GivenSignal] = []
+        self._send = send
+        for number, signal in enumerate(signals):
+            if late and number >= late.number and signal.name == signals[late.number].name:
+                self.withheld.append(signal)
+            else:
+                self._early.append(signal)
+
+    def send_early(self) -> None:
+        """Send the signals that are not withheld, if they have not been sent yet."""
+        while self._early:
+            self._send(self._early.pop(0))
+
+    def send_withheld(self, when: str) -> None:
+        """Send all remaining signals. *when* describes this moment for the report."""
+        self.send_early()
+        while self.withheld:
+            if self._send(self.withheld.pop(0)):
+                self.came_late = when

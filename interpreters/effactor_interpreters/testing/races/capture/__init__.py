@@ -3,7 +3,6 @@
 * `requests`, `routes`: record and resend ASGI and WSGI requests; find the route for a path
 * `operations`: distinguishes the operations of one route by the changes that they make
 * `recording`: which of a test's requests can be raced, and the database state before each request
-* `users`: identifies who sent a request
 * `mock_answers`: rewinds mocks that have a list of results
 * `django_support`: all that is specific to Django, including test clients, users and transactions
 * `named_databases`: which Postgres and Redis databases may be rewritten
