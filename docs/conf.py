@@ -101,7 +101,7 @@ _bare = [
     *("AbstractAgent", "AgentRunResult", "UserContent", "ContextVar", "MeterProvider"),
     *("Client", "datetime", "timedelta", "tzinfo"),
     *("CancelledError", "PathLike", "TracerProvider", "UnionType", "deque"),
-    *("async_sessionmaker", "sessionmaker"),
+    *("async_sessionmaker", "sessionmaker", "TypeForm", "futures.Future"),
 ]
 # Private bases of public classes, and the types of what only interpreters read.
 _private = [
@@ -109,7 +109,7 @@ _private = [
     *("DeferredState", "QueueState", "SemaphoreState", "Strategies", "Table", "_Stepper"),
     *("Pulled", "_Record", "_TypeAndKey", "Props", "System", "TaskMessage"),
     *("AppSystem", "Definition", "EventConsumer", "OwnDefinition", "Running", "TestedAgent"),
-    *("TopicLike", "SubscriptionLike", "FlowLike", "Placement"),
+    *("TopicLike", "SubscriptionLike", "FlowLike", "Placement", "PlainTable"),
     *("CoordinationHandle", "HandledMessage", "HandlerEntry", "ProgramNode"),
     *("_NoTruthValue", "_WeaklyReferenced"),
     *(

@@ -18,6 +18,7 @@ from typing import (
     Protocol,
     Self,
     TypedDict,
+    cast,
     final,
     override,
 )
@@ -290,7 +291,7 @@ class SendOptions:
         object.__setattr__(self, "headers", _copy_of_headers(self.headers))
         if self.priority is not None:
             check_priority("SendOptions", "priority", self.priority)
-        token: object = self.cancellation
+        token = cast("object", self.cancellation)
         if token is not None and (isinstance(token, type) or not hasattr(token, "on_cancel")):
             hint = f"; write {token.__name__}()" if isinstance(token, type) else ""
             raise TypeError(

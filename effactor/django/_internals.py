@@ -77,7 +77,8 @@ def is_in_test_transaction(connection: Wrapper) -> bool:
 
 def block_of_test(connection: Wrapper) -> Atomic | None:
     """Return the innermost `atomic` block that `TestCase` or pytest-django will roll back."""
-    return next(filter(_is_of_test, reversed(connection.atomic_blocks)), None)
+    blocks: list[Atomic] = connection.atomic_blocks
+    return next(filter(_is_of_test, reversed(blocks)), None)
 
 
 def own_blocks(connection: Wrapper) -> list[Atomic]:

@@ -603,7 +603,8 @@ def _restored_fields(value: Any, details: dict[str, Detail], renames: Renames) -
 
 def _restored_mapping(value: Any, details: dict[str, Detail], renames: Renames) -> Any:
     by_text = [(_text_of(key), key, item) for key, item in value.items()]
-    positions = {text: position for position, text in enumerate(details.get("order", ()))}
+    order: list[str] = details.get("order", [])
+    positions = {text: position for position, text in enumerate(order)}
     by_text.sort(key=lambda entry: positions.get(entry[0], len(positions)))
     of_keys = details.get("keys", {})
     of_values = details.get("values", {})

@@ -22,7 +22,7 @@ _MAX_CLOSE_ATTEMPTS: Final = 100
 
 def begin_checked(fiber: Fiber, block: Block[Any, Any, Any]) -> object:
     """Return the generator of a do-block, unless a durable run or a `retry` refuses the block."""
-    function = block.function
+    function: Any = block.function  # the private wrapper that `@program` makes
     if fiber.branch is not None:
         fiber.branch.check_block(function.function)
     generator = function.begin(*block.args, **block.kwargs)

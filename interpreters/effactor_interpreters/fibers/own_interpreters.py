@@ -363,7 +363,7 @@ class Stepping(Generic[A, E]):  # noqa: UP046
         """
         self._stepper = _Stepper(on_request)
         if contents is not None:
-            self._stepper.coordination = contents
+            self._stepper._coordination = contents
         if table is None:
             table = requesting_table(_AskTimeouts().table())
         self._fiber = new_fiber(table, self._stepper)

@@ -12,7 +12,6 @@ from collections import deque
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from datetime import UTC, datetime
-from functools import cached_property
 from typing import Any, Final, Never, overload
 
 from effactor._internal.quoting import quoted
@@ -149,10 +148,14 @@ class VirtualOwner:
         """The description, because only actors and the runs of an actor system have paths."""
         return self.description
 
-    @cached_property
+    _coordination: Contents | None = None
+
+    @property
     def coordination(self) -> Contents:
         """Created on first use, because that takes longer than a small program."""
-        return Contents()
+        if self._coordination is None:
+            self._coordination = Contents()
+        return self._coordination
 
     def wake(self, fiber: Fiber) -> None:
         self._ready.append(fiber)

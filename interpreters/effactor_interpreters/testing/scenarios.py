@@ -51,6 +51,8 @@ _UNITTEST: Final = PrivateNames(
 )
 
 
+_PYTEST_VERSION: Final = cast("tuple[int, int]", pytest.version_tuple[:2])
+
 type Internals = Any
 """A pytest object whose private attributes we use. Their types differ between pytest versions."""
 
@@ -66,7 +68,7 @@ def per_run_fixtures(item: Internals) -> list[str]:
     known = item._fixtureinfo.name2fixturedefs
     # This lookup finds only real fixtures, and not the arguments that `parametrize` supplies.
     find = item.session._fixturemanager.getfixturedefs
-    node = item if pytest.version_tuple >= (8, 1) else item.nodeid
+    node = item if _PYTEST_VERSION >= (8, 1) else item.nodeid
     return [
         name
         for name in item.fixturenames
@@ -82,7 +84,7 @@ def set_up_shared(item: Internals) -> None:
     # pytest's teardown of a unittest test reads this attribute. It is normally set in `setup`,
     # which the plugin has replaced.
     item.__dict__.setdefault("_explicit_tearDown", None)
-    if pytest.version_tuple < (8, 2) and hasattr(item, "_testcase"):
+    if _PYTEST_VERSION < (8, 2) and hasattr(item, "_testcase"):
         # Before version 8.2, pytest needs a `TestCase` instance to call `setUpClass`. It normally
         # creates the instance in `setup`, which the plugin has replaced.
         item._testcase = item.cls(item.name)

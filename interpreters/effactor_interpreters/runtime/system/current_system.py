@@ -14,7 +14,7 @@ import asyncio
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from functools import partial
-from typing import Any, Final
+from typing import Any, Final, cast
 from weakref import WeakKeyDictionary
 
 from effactor._internal.quoting import quoted
@@ -54,7 +54,7 @@ class _Entered(Part):
 
 def current_system(where: str) -> System:
     """Return the current system. *where* is the calling function's name, for error messages."""
-    task: object = asyncio.current_task()
+    task = cast("object", asyncio.current_task())
     system = task.system if isinstance(task, Cell) else ENTERED_SYSTEM.get()
     if system is None:
         raise RuntimeError(

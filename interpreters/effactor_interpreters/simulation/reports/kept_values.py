@@ -47,8 +47,10 @@ def _copied(value: Any, levels: int, copies: dict[int, object]) -> object:
 
     cls = class_of(value)
     copied = value
-    if cls in {list, tuple}:
-        copied = cls(map(part, value))
+    if cls is list:
+        copied = list(map(part, value))
+    elif cls is tuple:
+        copied = tuple(map(part, value))
     elif cls is deque:
         copied = deque(map(part, value), value.maxlen)
     elif cls in {set, bytearray}:

@@ -277,7 +277,7 @@ def separate_uuid_timestamps() -> abc.Generator[None]:
 
     `uuid` never goes back in time, so otherwise the later of the two clocks would win.
     """
-    variables = vars(uuid)
+    variables = uuid.__dict__
     outer = {name: variables[name] for name in _UUID_TIMESTAMP_GLOBALS}
     variables.update(dict.fromkeys(outer))
     try:

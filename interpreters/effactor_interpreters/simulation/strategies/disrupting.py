@@ -73,8 +73,9 @@ class _Disruptor:
 
     def __init__(self, seed: str, kinds: Sequence[Kind], steps: int) -> None:
         uniform = self._uniform = random.Random(seed).random
-        possible = [*kinds, None]  # None stands for holding messages back
-        self._kinds = [kind for kind in possible if uniform() < _KEPT_KINDS_SHARE] or possible
+        possible: list[Kind | None] = [*kinds, None]  # None stands for holding messages back
+        kept: list[Kind | None] = [kind for kind in possible if uniform() < _KEPT_KINDS_SHARE]
+        self._kinds: list[Kind | None] = kept or possible
         rate = _LOWEST_RATE * (_HIGHEST_RATE / _LOWEST_RATE) ** uniform()
         self._mean_wait = max(_SHORTEST_MEAN_WAIT, steps / rate)
         # Without a calm beginning, a high rate would always spend the budget while the test starts.
@@ -100,7 +101,9 @@ class _Disruptor:
 
     def _draw_kind(self) -> Kind | None:
         budget = running_world().injector_on_demand.budget
-        possible = [kind for kind in self._kinds if kind is None or budget.allows(kind)]
+        possible: list[Kind | None] = [
+            kind for kind in self._kinds if kind is None or budget.allows(kind)
+        ]
         return one_of(possible or [None], self._uniform)
 
     def fault(self, offers: Sequence[FaultEvent]) -> int | None:

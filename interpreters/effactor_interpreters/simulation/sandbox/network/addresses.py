@@ -11,7 +11,7 @@ then reaches only itself, and everybody else gets an error.
 import os
 import socket
 from socket import AF_INET, AF_INET6
-from typing import Any, Final, NamedTuple, final
+from typing import Any, Final, NamedTuple, cast, final
 from zlib import crc32
 
 from effactor_interpreters.simulation.events.events import SCENARIO
@@ -27,7 +27,9 @@ _WILDCARDS: Final = frozenset(ANY_HOST.values())
 
 def is_wildcard(address: Any) -> bool:
     """Return whether *address* stands for all interfaces."""
-    return type(address) is tuple and address[0].removeprefix(MAPPED) in _WILDCARDS
+    is_of_internet = type(address) is tuple
+    host = cast("str", address[0]) if is_of_internet else None
+    return host is not None and host.removeprefix(MAPPED) in _WILDCARDS
 
 
 def _is_loopback(host: str | bytes) -> bool:

@@ -39,6 +39,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.simulation.world.clock import VirtualClock
     from effactor_interpreters.simulation.world.counters import Counters
     from effactor_interpreters.simulation.world.scheduling import EventScheduler
+    from effactor_interpreters.simulation.world.transit import Transit
 
 FIRST_FD: Final = 1 << 30
 """The first simulated file descriptor. Real file descriptors are never this high."""
@@ -162,7 +163,7 @@ class Network[S: _Socket](SelectSelector):
         self.ownership = ownership
         self.scheduler = scheduler
         self._is_cut = is_cut
-        self.transit = scheduler.transit
+        self.transit: Transit = scheduler.transit
         self._fault = fault
         self.sockets: WeakValueDictionary[int, S] = WeakValueDictionary()
         self.transports: WeakValueDictionary[int, Any] = WeakValueDictionary()
