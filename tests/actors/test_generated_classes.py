@@ -12,9 +12,15 @@ from types import ModuleType
 from typing import Any, Final
 
 import pytest
-from actors.generated_classes import AS_ACTORS, AS_PLAIN_CLASSES, draw_call, draw_module, result_of
+from actors.generated_classes import (
+    AS_ACTORS,
+    AS_PLAIN_CLASSES,
+    Module,
+    draw_call,
+    draw_module,
+    result_of,
+)
 from effort import SEED, scaled
-from generated_classes import Module
 
 from effactor import ActorSystem
 from effactor.topics import Codec

@@ -1,11 +1,21 @@
-"""`effactor simulate` prints a failure with its token before it analyzes it."""
+"""`effactor simulate` prints a failure with its token if its analysis is interrupted."""
 
 import pytest
 from click.testing import CliRunner
-from testing.test_announced_failures import INTERRUPTED, LINES
 
 from effactor.cli._simulate import simulate
 from effactor_interpreters.current_test import collect_remarks
+
+INTERRUPTED = """
+import itertools
+runs = itertools.count()
+
+def test_sale(sim):
+    if next(runs) == 2:  # the first two runs are the search and its audit
+        raise KeyboardInterrupt
+    raise LookupError("sold twice")
+"""
+LINES = ["*: schedule 1 fails with LookupError: sold twice", "* ef*"]
 
 
 def test_the_command_shows_the_failure_although_its_analysis_never_ends(

@@ -198,11 +198,14 @@ def test_names_are_put_back_after_a_campaign() -> None:
     assert datetime is type(BEGIN)
 
 
-def test_hypothesis_keeps_its_clock_which_it_reads_whenever_garbage_is_collected() -> None:
+def test_hypothesis_keeps_its_clock_which_it_reads_whenever_garbage_is_collected(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     """A step in which that happened would have a choice more than the same step without."""
     from hypothesis.internal.conjecture import junkdrawer
 
-    clock: Any = vars(junkdrawer)["_perf_counter"]
+    clock = time.perf_counter
+    monkeypatch.setattr(junkdrawer, "_perf_counter", clock, raising=False)  # as in release 6.179
 
     def scenario(sim: Simulation) -> bool:
         return clock is vars(junkdrawer)["_perf_counter"] and clock is not time.perf_counter

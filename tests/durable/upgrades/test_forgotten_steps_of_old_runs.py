@@ -31,7 +31,7 @@ def with_forgotten_step(charges: list[int]) -> Program[str]:
     @program
     def checkout() -> Do[str]:
         declined: Any = free_call(charges.append, 100)
-        if declined == "no":  # a durable run does not notice this, and so it has no such step
+        if declined == "no":  # an earlier release has not noticed this, so its run lacks the step
             return "declined"
         yield from free_sleep(60)
         return "paid"
@@ -57,7 +57,8 @@ async def test_a_run_that_has_passed_the_line_finishes_without_the_step() -> Non
     charges: list[int] = []
     with without_source_check(), mock.patch("effactor.programs._forgotten._checked", set[Any]()):
         old = with_forgotten_step(charges)
-    assert await life(old, 1) == SUSPENDED
+    with mock.patch("effactor.programs._program.refuse_comparison"):
+        assert await life(old, 1) == SUSPENDED
     with pytest.raises(RunStuck):
         await life(free_call(charges.append, 100).then(free_sleep(60)))
     assert await life(patched(charges)) == "paid"

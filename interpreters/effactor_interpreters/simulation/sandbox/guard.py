@@ -85,8 +85,9 @@ _HYPOTHESIS: Final = os.path.join("site-packages", "hypothesis", "")  # noqa: PT
 def _keeps_real_clocks(file: str) -> bool:
     """Return whether a module should keep its imported references to the real clocks.
 
-    This applies to the standard library, effactor and Hypothesis. Hypothesis reads a clock at each
-    garbage collection, whose timing differs between runs. It must be exempt as long as it does so:
+    This applies to the standard library, effactor and Hypothesis. Its release 6.179 reads a clock
+    at each garbage collection, whose timing differs between runs. It must be exempt as long as we
+    support such a release:
     https://github.com/HypothesisWorks/hypothesis/blob/81792e4951100d3dc4fd3b4bffb1ca3d39ac8c25/hypothesis/src/hypothesis/internal/conjecture/junkdrawer.py
     """
     return is_stdlib_or_effactor(file) or _HYPOTHESIS in file
