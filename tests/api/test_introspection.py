@@ -51,7 +51,7 @@ def public_methods(cls: type[object]) -> Iterator[tuple[str, Definition]]:
     for base in cls.__mro__:
         if not base.__module__.startswith("effactor"):
             continue
-        for name, member in vars(base).items():
+        for name, member in list(vars(base).items()):  # reading annotations adds their cache
             if name.startswith("_") and not name.endswith("__"):
                 continue
             if name == "__new__" and hasattr(base, "_fields"):

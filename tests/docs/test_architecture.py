@@ -1,6 +1,7 @@
 """The map of the interpreters, and the maps of the packages, name the code as it is."""
 
 import re
+import runpy
 from pathlib import Path
 
 import effactor
@@ -8,6 +9,13 @@ import effactor_interpreters
 
 PACKAGE = Path(effactor_interpreters.__file__).parent
 PAGE = (Path(__file__).parents[2] / "interpreters/README.md").read_text("utf-8")
+
+
+def test_the_small_interpreter_prints_what_the_page_shows(tmp_path, capsys) -> None:
+    [(code, output)] = re.findall(r"(?s)```python\n(.*?)```\s+```output\n(.*?)```", PAGE)
+    (tmp_path / "kernel.py").write_text(code, "utf-8")
+    runpy.run_path(str(tmp_path / "kernel.py"))
+    assert capsys.readouterr().out == output
 
 
 def test_each_module_that_it_names_exists() -> None:

@@ -38,5 +38,7 @@ def install_wheel(files: Mapping[str, str], folder: Path) -> Path:
 
 def source_lines_in(output: str, files: Iterable[str]) -> list[str]:
     """Return each mention of a line of *files*, such as `shop.py:12`."""
+    # The notice of a failure comes only if the analysis is slow.
+    output = re.sub(r"(?m)^.*: (schedule \d+|an example) fails with .*$", "", output)
     names = "|".join(re.escape(file.rpartition("/")[2]) for file in files)
     return re.findall(rf"\b(?:{names}):\d+", output)

@@ -11,7 +11,11 @@ from effactor_interpreters.live.world import LiveWorld
 from effactor_interpreters.runtime.state.runtime_observer import RuntimeObserver
 from effactor_interpreters.simulation.stepping.observing import SimulationObserver
 
-METHODS = [name for name, member in vars(RuntimeObserver).items() if inspect.isfunction(member)]
+METHODS = [
+    name
+    for name, member in vars(RuntimeObserver).items()
+    if inspect.isfunction(member) and not name.startswith("__")
+]
 
 
 def test_production_has_the_observer_that_ignores_everything() -> None:

@@ -361,7 +361,7 @@ def test_a_message_of_any_depth_arrives_or_is_refused() -> None:
 
 @dataclass
 class Payment:
-    by: Callable[[], None]  # imported only for type checkers
+    by: Gateway  # noqa: F821 - as if it were imported only for type checkers
 
 
 @pytest.mark.parametrize(
@@ -376,7 +376,7 @@ class Payment:
         # Not `Undecodable`: no message is at fault.
         (
             lambda: Codec(Payment).decode(Encoded("int", b"1")),
-            "name 'Callable' is not defined",
+            "name 'Gateway' is not defined",
         ),
     ],
 )

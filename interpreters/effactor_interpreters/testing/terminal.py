@@ -1,6 +1,6 @@
 """Write to pytest's terminal while a test runs, although its output is captured.
 
-To repeat pytest's line of progress, we read a private attribute of its writer.
+To repeat pytest's line of progress, we read a private attribute of its writer, if that has it.
 """
 
 import sys
@@ -11,14 +11,7 @@ from typing import Final
 
 import pytest
 
-from effactor._internal.private_names import PrivateNames, Used
 from effactor_interpreters.current_test import Terminal
-
-_PYTEST: Final = PrivateNames(
-    "the notice of a slow analysis",
-    "pytest",
-    Used("_pytest._io.terminalwriter:TerminalWriter", "_current_line"),
-)
 
 _ERASE_LINE: Final = "\r\x1b[K"
 
@@ -55,7 +48,7 @@ def _write_line(config: pytest.Config, line: str) -> None:
     if config.pluginmanager.get_plugin("terminalreporter") is None:
         return
     writer = config.get_terminal_writer()
-    progress = "" if _PYTEST.problems() else writer._current_line
+    progress: str = getattr(writer, "_current_line", "")
     with uncaptured(config):
         if progress and sys.stdout.isatty():
             writer.write(_ERASE_LINE)

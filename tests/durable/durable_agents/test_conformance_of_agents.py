@@ -58,6 +58,7 @@ class EngineOnFiles:
     folder: Path
     files: int = 0
     name: str = "effactor"
+    unit: str = "name || ' ' || path"  # the SQL for the text by which the suite knows a checkpoint
 
     def durability(self) -> BaseDurabilityCapability[None]:
         return cast("BaseDurabilityCapability[None]", NoCapability())
@@ -90,7 +91,7 @@ class EngineOnFiles:
             except Exception as error:
                 output = error
         with closing(sqlite3.connect(path)) as database:
-            sql = f"SELECT name || ' ' || path, {HAS_SUCCEEDED} FROM checkpoints ORDER BY n"  # noqa: S608
+            sql = f"SELECT {self.unit}, {HAS_SUCCEEDED} FROM checkpoints ORDER BY n"  # noqa: S608
             rows = database.execute(sql).fetchall()
         units = [name for name, has_succeeded in rows if has_succeeded]
         failed = [name for name, has_succeeded in rows if not has_succeeded]
@@ -107,3 +108,8 @@ class TestCheckpoints(DurableEngineSuite):
     @override
     def engine(self, tmp_path: Path) -> EngineOnFiles:
         return EngineOnFiles(tmp_path)
+
+    @override
+    async def test_traced_run_records_the_same_units(self, engine: EngineOnFiles) -> None:
+        engine.unit = "name"  # the suite compares two runs, and each has paths of its own
+        await super().test_traced_run_records_the_same_units(engine)

@@ -353,8 +353,8 @@ LEFT_TO_THE_BASE_CLASS = {
     """,
     "it is a hook of ordinary capabilities, which an engine does not need": """
         after_run before_tool_validate compact_history durable_traits durable_unsupported_reason
-        for_run get_state get_wrapper_model on_activate on_deactivate on_run_error process_history
-        resolve_model_settings
+        for_run get_state get_wrapper_model on_activate on_deactivate on_model_request_error
+        on_run_error process_history resolve_model_settings
     """,
 }
 
