@@ -355,7 +355,8 @@ class FindingCollector:
             for name in never:
                 reporter.stats.setdefault("error", []).append(_never(name))
 
-    def pytest_terminal_summary(self, terminalreporter: pytest.TerminalReporter) -> None:
+    # pluggy evaluates the annotations of a hook, and pytest has this name only from 8.4 on.
+    def pytest_terminal_summary(self, terminalreporter: "pytest.TerminalReporter") -> None:  # noqa: UP037
         """Print the tests' notes, and list the timers that were too long to fire in any run."""
         lines = [*dict.fromkeys(self._notes), *session_summary.out_of_reach(self._findings)]
         if lines:

@@ -3,6 +3,9 @@
 effactor does not depend on pytest, so pip installs it beside any release.
 """
 
+# An old pytest evaluates the annotations of hooks and fixtures, and lacks the quoted names.
+# ruff: noqa: UP037
+
 import re
 from typing import Final
 
@@ -33,11 +36,11 @@ def version_problem() -> str:
 
 # `trylast` makes this hook run after pytest has loaded the `conftest.py` files.
 @pytest.hookimpl(trylast=True)
-def pytest_load_initial_conftests(parser: pytest.Parser, args: list[str]) -> None:
+def pytest_load_initial_conftests(parser: "pytest.Parser", args: list[str]) -> None:
     add_races_option(parser, args)
 
 
-def pytest_configure(config: pytest.Config) -> None:
+def pytest_configure(config: "pytest.Config") -> None:
     if given := given_options(config):
         raise pytest.UsageError(f"effactor's option {given[0]} {version_problem()}")
 

@@ -13,6 +13,9 @@ Invariants:
   If the project or another plugin declares the same name, it wins.
 """
 
+# An old pytest evaluates the annotations of hooks and fixtures, and lacks the quoted names.
+# ruff: noqa: UP037
+
 from collections.abc import Callable, Sequence
 
 import pytest
@@ -26,7 +29,7 @@ from effactor_interpreters.testing.server_options import (
 )
 
 
-def pytest_addoption(parser: pytest.Parser, pluginmanager: pytest.PytestPluginManager) -> None:
+def pytest_addoption(parser: "pytest.Parser", pluginmanager: "pytest.PytestPluginManager") -> None:
     """Register the options, and the parts of the plugin that suit this session."""
     add_options(parser)
     add_server_options(parser)
@@ -41,7 +44,7 @@ def pytest_addoption(parser: pytest.Parser, pluginmanager: pytest.PytestPluginMa
         pluginmanager.register(hooks, "effactor-hooks")
 
 
-def pytest_configure(config: pytest.Config) -> None:
+def pytest_configure(config: "pytest.Config") -> None:
     """Register the marks."""
     config.addinivalue_line("markers", sim_fixture.MARK_DECLARATION)
     config.addinivalue_line(
@@ -58,7 +61,7 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
 
 
 @pytest.fixture(scope="session")
-def effactor_servers(pytestconfig: pytest.Config) -> Sequence[str]:
+def effactor_servers(pytestconfig: "pytest.Config") -> Sequence[str]:
     """The URLs of the real servers that explored tests may reach, as in `explore(servers=)`.
 
     The default is the setting `effactor_servers` of pytest's configuration. Override the fixture
@@ -68,7 +71,7 @@ def effactor_servers(pytestconfig: pytest.Config) -> Sequence[str]:
 
 
 @pytest.fixture(scope="session")
-def effactor_reset(pytestconfig: pytest.Config) -> Callable[[], object] | None:
+def effactor_reset(pytestconfig: "pytest.Config") -> Callable[[], object] | None:
     """The function that resets the servers before each run, as in `explore(reset=)`.
 
     The default is the setting `effactor_reset` of pytest's configuration. Override the fixture

@@ -10,6 +10,9 @@ Without `_fixtureinfo`, our fixture runs as an ordinary one, and `pytest_interna
 problem. Without the names in `_FIXTURE_MARKERS`, our fixture may hide that of another plugin.
 """
 
+# An old pytest evaluates the annotations of hooks and fixtures, and lacks the quoted names.
+# ruff: noqa: UP037
+
 from collections.abc import Iterable
 from inspect import getattr_static, getmembers_static, iscoroutinefunction
 from typing import TYPE_CHECKING, Final
@@ -98,7 +101,7 @@ def our_marks(item: pytest.Item) -> list[pytest.Mark]:
     return [mark for mark in item.iter_markers("explore") if is_our_mark(mark, item.config)]
 
 
-def is_our_mark(mark: pytest.Mark, config: pytest.Config) -> bool:
+def is_our_mark(mark: pytest.Mark, config: "pytest.Config") -> bool:
     """Return whether *mark* is `explore`, and not a mark of that name that the project declares."""
     if mark.name != "explore":
         return False

@@ -509,7 +509,8 @@ class RaceSession:
             # prints and counts it.
             reporter.stats.setdefault("error", []).append(report)
 
-    def pytest_terminal_summary(self, terminalreporter: pytest.TerminalReporter) -> None:
+    # pluggy evaluates the annotations of a hook, and pytest has this name only from 8.4 on.
+    def pytest_terminal_summary(self, terminalreporter: "pytest.TerminalReporter") -> None:  # noqa: UP037
         """Print the summary table of all raced and skipped pairs."""
         if not self._ledger.entries and not self._has_begun:
             return
