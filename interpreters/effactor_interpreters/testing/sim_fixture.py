@@ -10,7 +10,7 @@ Without `_fixtureinfo`, our fixture runs as an ordinary one, and `pytest_interna
 problem. Without the names in `_FIXTURE_MARKERS`, our fixture may hide that of another plugin.
 """
 
-# An old pytest evaluates the annotations of hooks and fixtures, and lacks the quoted names.
+# An old pytest evaluates the annotations of fixtures, and the simulator must not load for that.
 # ruff: noqa: UP037
 
 from collections.abc import Iterable
@@ -35,7 +35,7 @@ _FIXTURE_MARKERS: Final = ("_fixture_function_marker", "_pytestfixturefunction")
 
 
 @pytest.fixture
-def sim(request: pytest.FixtureRequest) -> Simulation:
+def sim(request: pytest.FixtureRequest) -> "Simulation":
     """The simulation of the test, which runs under many schedules.
 
     A test with this fixture, `def` or `async def`, is a scenario. It runs again for each schedule,
@@ -101,7 +101,7 @@ def our_marks(item: pytest.Item) -> list[pytest.Mark]:
     return [mark for mark in item.iter_markers("explore") if is_our_mark(mark, item.config)]
 
 
-def is_our_mark(mark: pytest.Mark, config: "pytest.Config") -> bool:
+def is_our_mark(mark: pytest.Mark, config: pytest.Config) -> bool:
     """Return whether *mark* is `explore`, and not a mark of that name that the project declares."""
     if mark.name != "explore":
         return False
