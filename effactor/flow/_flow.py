@@ -30,7 +30,7 @@ O_co = TypeVar("O_co", covariant=True)
 
 
 class Flow(structure.FunctionValue, Generic[I_contra, O_co]):  # noqa: UP046
-    """A workflow of agents that takes an input of type `I` and returns an output of type `O`.
+    """A workflow of agents that takes an input and returns an output, as in `Flow[str, int]`.
 
     Flows can be compared, hashed and pickled, and one flow can run many times. Functions in a flow
     may be `def`, `async def` or return a program. Their exceptions are failures of the flow.

@@ -45,7 +45,7 @@ EXCEPTIONS: Final = {
         steps.extend stock table.column team_id teams test_settings.py wallet.balance
         Counter.add Device.report Device.silence Seat.hold Subclass.add buy counter.ask ref.add
         self.silence Stock1 YourActor.start Cart.clear Files.delete LogIn Stock.take load_stats
-        on_startd shop.Order.total shop.orders.Cart.add
+        on_startd shop.Order.total shop.orders.Cart.add shop Folder
     """,
     "of a library that this test cannot import": """
         Agent.run AsyncToSync.executors AwareDatetime BuildContext.is_final ClientResponseError
@@ -64,15 +64,17 @@ EXCEPTIONS: Final = {
         resources reverse_lazy robust run_sync runtime_env session.begin
         sqlite_sequence stale_possible_simple_keys start_blocking_portal try_issubclass
         wsgi_app CancelScope TimerContext FinishReason _llm_type with_structured_output BaseModel
+        add_representer analyze_scalar create_generic_submodel redis.asyncio.Redis
     """,
     "in the upstream source to which a comment links": """
         HasAnyType SET_LOCKTAG_INT64 Struct_vectorcall _isOverlappingOverload _load_unlocked
         _prepare_channel _prepare_id _create_slots_class visit_conditional_expr
-        _run_once exit_actor preprocess_limit py_new pysqlite_connection_init_impl setup_profile
+        _run_once exit_actor preprocess_limit py_new pysqlite_connection_init_impl
         simplify_EXISTS_query sqlite3BeginTransaction transformUnionSubtype visit_callable_type
         langchain_protocol/protocol.py scanner.py constructor.py main.py isWorkflowRunning
         _from_raw_info escapeCharMap ParseSqlValue conninfo_add_defaults parseServiceInfo
         _parse_connect_dsn_and_args conninfo_uri_parse_options tcp_reset
+        _concat_failable_safely acc.apply returns/iterables.py
     """,
     "of Python or `returns`, outside the scopes above": """
         Condition._waiters Condition.acquire ContainerN ContainerN.left_identity_law Fold.collect
@@ -81,6 +83,7 @@ EXCEPTIONS: Final = {
         _convert_future_exc _ensure_future asyncio.Lock._locked check_all_laws chmod
         datetime.fromtimestamp datetime.min object_hook pointfree result_to_maybe set_trace_callback
         subgroup sys.monitoring _WorkItem.run _python_exit datetime.replace NamedTemporaryFile
+        Fold.collect_all FrozenInstanceError Thread._context _missing_ bind_io mock.ANY uuid6
     """,
     "the label of a line in a report": "weak",
     "an attribute of a span, whose prefix the code adds": """
@@ -88,7 +91,7 @@ EXCEPTIONS: Final = {
     """,
     "no name in Python": """
         Authorization COPY DO DataclassInfo_post_decode Date LogAppendTime NO_COLOR PR_SET_PDEATHSIG
-        Py_TPFLAGS_IMMUTABLETYPE api.example.com application_id assert_same_process c_headers_to_py
+        Py_TPFLAGS_IMMUTABLETYPE application_id assert_same_process c_headers_to_py
         cfl_exception_fetch classid coalesce deadlock_detected deadlock_timeout
         effactor_inbox_internal effactor_rounds effactor_runs effactor_runs_queued manage.py
         maxEdges maxTextSize nextval objid objsubid p2 pg_catalog pg_locks pg_temp proc

@@ -1,13 +1,9 @@
 """Async tests that know nothing of effactor, in many schedules: fixtures, other plugins."""
 
 import re
-from typing import TYPE_CHECKING
 
 import pytest
-from plugin_sessions import AUTO, FEW, STRICT, command_of, kept
-
-if TYPE_CHECKING:
-    from plugin_sessions import Session
+from plugin_sessions import AUTO, FEW, STRICT, Session, command_of, kept
 
 BANK = """
 import asyncio

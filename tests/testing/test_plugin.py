@@ -3,17 +3,13 @@
 import tomllib
 from importlib import import_module
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import pytest
-from plugin_sessions import AUTO, FEW, STRICT, command_of, kept
+from plugin_sessions import AUTO, FEW, STRICT, Session, command_of, kept
 from sessions import MODULE, plugin_options
 
 # The inner sessions forget what they have imported; these are to stay the same modules.
 from effactor_interpreters.testing import explore_marker, options, session_summary
-
-if TYPE_CHECKING:
-    from plugin_sessions import Session
 
 assert explore_marker, session_summary
 

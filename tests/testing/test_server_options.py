@@ -1,7 +1,6 @@
 """Real servers in the plugin: the mark, the configuration, the fixtures, and their errors."""
 
 from contextlib import ExitStack, suppress
-from typing import TYPE_CHECKING
 
 import pytest
 import redis.asyncio
@@ -15,8 +14,7 @@ from effactor_interpreters.testing import explore_marker
 with suppress(ImportError):  # the environment of `make test-core` does not have it
     import asyncpg  # noqa: F401 - pytester would unload it after a session, which it does not survive
 
-if TYPE_CHECKING:
-    from plugin_sessions import Session
+from plugin_sessions import Session
 
 # The inner sessions forget what they have imported; these are to stay the same modules.
 assert explore_marker
