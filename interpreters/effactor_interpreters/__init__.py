@@ -3,7 +3,7 @@
 Each package imports only from the packages listed before it:
 
 * `current_test`: passes warnings and results on to the running pytest test
-* `thread_basics`: a thread with an event loop, the wait for a loop, and settling a future
+* `thread_basics`: the wait for another thread's event loop, and settling a future
 * `fibers`: the loop that runs a program
 * `storage`: SQLite and Postgres, and how values are stored
 * `brokers`: transports for the messages of topics, in memory or on Kafka

@@ -1,39 +1,12 @@
-"""What the threads of brokers, of the runtime and of durable runs have in common."""
+"""What the threads of brokers and of the runtime have in common."""
 
 import asyncio
-import threading
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
     from concurrent.futures import Future
-
-
-def start_thread_with_loop(
-    name: str,
-    main: Callable[[], Coroutine[Any, Any, None]],
-    new_loop: Callable[[], asyncio.AbstractEventLoop],
-) -> None:
-    """Start a daemon thread that gets a loop from *new_loop*, runs *main* on it, and closes it.
-
-    *main* must end its own tasks. A loop that runs the code of others needs `asyncio.Runner`
-    instead. But that starts one more thread to close, which fails if the process is exiting:
-    https://github.com/python/cpython/issues/113964
-
-    Raises:
-        RuntimeError: If the operating system or Python refuses another thread.
-    """
-
-    def run() -> None:
-        loop = new_loop()
-        try:
-            loop.run_until_complete(main())
-            loop.run_until_complete(asyncio.sleep(0))  # lets a closed transport close its socket
-        finally:
-            loop.close()
-
-    threading.Thread(target=run, name=name, daemon=True).start()
 
 
 def is_dropped(future: Future[Any], loop: asyncio.AbstractEventLoop) -> bool:

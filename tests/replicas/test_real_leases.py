@@ -34,10 +34,10 @@ from effactor import (
 )
 from effactor.errors import AskTimeout, Deadlock
 from effactor.interpreters import trace_messages
-from effactor_interpreters.runtime.persistence import leases, renewal_thread
-from effactor_interpreters.runtime.persistence.renewal_thread import THREAD_NAME
+from effactor_interpreters.runtime.persistence import leases, renewals_in_blocks
 from effactor_interpreters.storage import actor_leases
 from effactor_interpreters.storage.database import CommitUnknown
+from effactor_interpreters.storage.lease_thread import THREAD_NAME
 from effactor_interpreters.storage.postgres import driver
 from effactor_interpreters.storage.postgres import hints as postgres_hints
 from effactor_interpreters.storage.store import ActorCommit, StoredName
@@ -137,7 +137,7 @@ async def test_a_repeated_handler_keeps_its_lease_while_it_blocks_but_not_for_ev
     runs: list[None] = []
     now = Mock(return_value=0)
     monkeypatch.setattr(leases, "_RENEWAL_INTERVAL", 0.02)
-    monkeypatch.setattr(renewal_thread, "time", Mock(monotonic=now))
+    monkeypatch.setattr(renewals_in_blocks, "time", Mock(monotonic=now))
     async with replicas(1, store) as [system]:
         await system.ask(ADA, lose_and_block)
         assert await system.ask(ADA, read) == ["once"]

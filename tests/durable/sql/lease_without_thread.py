@@ -4,11 +4,11 @@ import asyncio
 from collections.abc import Callable, Coroutine
 from typing import Any, cast
 
-from effactor_interpreters.durable.sql.lease_thread import LeaseThread
 from effactor_interpreters.durable.sql.lost_transactions import LostTransactions
 from effactor_interpreters.durable.sql.replica_leases import ServerLease
 from effactor_interpreters.runtime.state.world import World
 from effactor_interpreters.storage.database import Database
+from effactor_interpreters.storage.lease_thread import LeaseThread
 from effactor_interpreters.storage.transactions import Transaction
 
 
@@ -20,7 +20,10 @@ class _NoThread:
         self._renews = renews
         self._tasks: list[asyncio.Task[None]] = []
 
-    async def start(self, on_hang: Callable[[], None]) -> None:
+    def start(self, main: object) -> None:
+        pass
+
+    async def reserve_connection(self) -> None:
         pass
 
     async def run[A](self, work: Coroutine[Any, Any, A]) -> A:

@@ -25,8 +25,9 @@ from effactor import free_call, free_thread, gather
 from effactor.durable import Durable
 from effactor.errors import StoreFailed, Timeout
 from effactor_interpreters.durable.performing.performer import LOG
-from effactor_interpreters.durable.sql import lease_thread, run_ownership
+from effactor_interpreters.durable.sql import loop_watch, run_ownership
 from effactor_interpreters.durable.sql.replica_leases import Lease
+from effactor_interpreters.storage import lease_thread
 from effactor_interpreters.storage.postgres import database as postgres
 from effactor_interpreters.storage.transactions import Transaction, execute
 
@@ -247,7 +248,7 @@ async def test_c_code_that_holds_the_gil_costs_the_lease_and_the_log_says_why(
 async def test_a_step_that_hangs_goes_to_the_next_worker_and_both_logs_name_it(
     store: Store, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(lease_thread, "_LEASES_BEFORE_HANG", 1)
+    monkeypatch.setattr(loop_watch, "_LEASES_BEFORE_HANG", 1)
     workers: list[int] = []
     may_return = threading.Event()
 
@@ -458,8 +459,12 @@ async def test_a_join_that_fails_leaves_no_thread(
 
 
 def test_the_thread_ends_if_the_loop_of_its_worker_is_closed(store: Store) -> None:
-    thread = lease_thread.LeaseThread(postgres.PostgresDatabase("test", store.url), LEASE)
-    asyncio.run(thread.start(on_hang=lambda: None))
+    async def start() -> None:
+        thread = lease_thread.LeaseThread(postgres.PostgresDatabase("test", store.url), LOG)
+        thread.start(partial(loop_watch.watch_worker_loop, thread, LEASE, lambda: None))
+        await thread.reserve_connection()
+
+    asyncio.run(start())
     block_until(lambda: not lease_threads())
 
 

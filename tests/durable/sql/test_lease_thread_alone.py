@@ -1,4 +1,4 @@
-"""`LeaseThread` with a fake database, and with a clock that only the test moves."""
+"""`LeaseThread` and `watch_worker_loop`, with a fake database and a clock that the test moves."""
 
 import asyncio
 import threading
@@ -10,7 +10,9 @@ from typing import Any, NamedTuple, override
 import pytest
 from waiting import TIMEOUT
 
-from effactor_interpreters.durable.sql import lease_thread
+from effactor_interpreters.durable.performing.performer import LOG
+from effactor_interpreters.durable.sql import loop_watch
+from effactor_interpreters.storage.lease_thread import LeaseThread
 from effactor_interpreters.storage.postgres.database import ServerIsFull
 from effactor_interpreters.storage.transactions import Transaction, execute
 
@@ -73,10 +75,14 @@ class Worker:
         self.loop = ManualLoop()
         self.hangs: list[float] = []
         database: Any = self.database
-        self.thread = lease_thread.LeaseThread(database, LEASE)
+        self.thread = LeaseThread(database, LOG)
 
     async def start(self) -> None:
-        await self.thread.start(on_hang=lambda: self.hangs.append(self.loop.now))
+        def on_hang() -> None:
+            self.hangs.append(self.loop.now)
+
+        self.thread.start(partial(loop_watch.watch_worker_loop, self.thread, LEASE, on_hang))
+        await self.thread.reserve_connection()
         self.stand_still(0)
         await asyncio.sleep(0)  # the first turn, which the thread waits for
 
@@ -108,7 +114,7 @@ def join_threads(name: str) -> None:
 async def worker(monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Worker]:
     worker = Worker()
     monkeypatch.setattr(asyncio, "new_event_loop", lambda: worker.loop)
-    monkeypatch.setattr(lease_thread, "time", SimpleNamespace(monotonic=worker.loop.time))
+    monkeypatch.setattr(loop_watch, "time", SimpleNamespace(monotonic=worker.loop.time))
     yield worker
     monkeypatch.undo()
     worker.thread.stop()
@@ -157,7 +163,7 @@ def test_within_one_block_only_a_new_line_at_which_the_loop_stays_gets_a_further
     lines: str, warnings_at: str
 ) -> None:
     """Each letter is the line at which one check finds the loop."""
-    block = lease_thread._Block()
+    block = loop_watch._Block()
     found = [line if block.add_check(((line, 1),)) else "." for line in lines]
     assert "".join(found) == warnings_at
 

@@ -39,7 +39,7 @@ These modules execute the transactions:
 * `engine`: the `Engine`, which implements the methods of `Durable`; opening, suspending and closing
 * `admitter`: who admits requests, and when; batches for imports
 * `replica_leases`: a process's lease, which is a file lock or a row; its renewal and its end
-* `lease_thread`: renews a lease on Postgres while the event loop is blocked, and logs the block
+* `loop_watch`: logs a block of the event loop, and ends the lease if the block lasts too long
 * `lost_transactions`: ends the open transactions of a lost replica's steps, to free their row locks
 * `replica`: claims runs while the lease lasts; how many runs are in memory, the capacity that is
   reserved for started runs, and how long an idle run stays in memory

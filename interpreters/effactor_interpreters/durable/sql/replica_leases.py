@@ -23,14 +23,16 @@ from contextlib import suppress
 from functools import partial
 from typing import Final, Protocol, final
 
+from effactor_interpreters.durable.performing.performer import LOG
 from effactor_interpreters.durable.sql import run_ownership
-from effactor_interpreters.durable.sql.lease_thread import LeaseThread
+from effactor_interpreters.durable.sql.loop_watch import watch_worker_loop
 from effactor_interpreters.durable.sql.lost_transactions import LostTransactions
 from effactor_interpreters.durable.sql.routing import ALL_WORKFLOWS, Workflows
 from effactor_interpreters.durable.sql.run_ownership import Renewal
 from effactor_interpreters.runtime.state.world import World
 from effactor_interpreters.storage.database import Database
 from effactor_interpreters.storage.errors import StoreFailed
+from effactor_interpreters.storage.lease_thread import LeaseThread
 from effactor_interpreters.storage.loop_time import LoopTimeout
 from effactor_interpreters.storage.postgres.database import PostgresDatabase
 from effactor_interpreters.storage.sqlite.database import SqliteDatabase, run_transaction
@@ -80,7 +82,7 @@ def leases_of(database: Database, seconds: float, world: World) -> Callable[[str
     database.idle_timeout = min(database.idle_timeout, seconds / _IDLE_TIMEOUTS_PER_LEASE)
     lost = LostTransactions(database)
     return lambda name: ServerLease(
-        database, name, seconds, world, LeaseThread(database, seconds), lost
+        database, name, seconds, world, LeaseThread(database, LOG), lost
     )
 
 
@@ -212,7 +214,8 @@ class ServerLease:
 
     async def take(self, workflows: Workflows = ALL_WORKFLOWS) -> bool:
         try:
-            await self._thread.start(on_hang=self.end)
+            self._thread.start(partial(watch_worker_loop, self._thread, self._seconds, self.end))
+            await self._thread.reserve_connection()
             await self._thread.run(self._join_and_begin_renewals(workflows))
         except BaseException:
             self.release()

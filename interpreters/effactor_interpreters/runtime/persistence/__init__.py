@@ -3,7 +3,7 @@
 * `persistent_actors`: loads and stores the state around each message; answers a repeated id with
   its stored reply; repeats a handler that has lost its lease; handles store failures
 * `leases`: waits for an actor's turn among the replicas; renews and releases the leases
-* `renewal_thread`: renews the lease of a repeated handler while it blocks the event loop
+* `renewals_in_blocks`: renews the lease of a repeated handler while it blocks the event loop
 * `nested_asks`: ends the cycles of asks that span several replicas
 * `persistent_classes`: which actors are persistent; refuses one without a stable path; lists ids
 * `actor_record`: loads and saves one actor; releases its sends, also after an unknown commit

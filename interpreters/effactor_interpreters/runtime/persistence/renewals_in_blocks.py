@@ -1,7 +1,7 @@
-"""`RenewalThread`: renews the leases of repeated handlers while the event loop is blocked.
+"""`RenewalsInBlocks`: renews the leases of repeated handlers while the event loop is blocked.
 
 A handler that blocks the loop loses its lease, and runs again. Each loss doubles the time for which
-it may block, so that it is stored in the end.
+it may block, so that it is stored in the end. A `LeaseThread` sends the renewals.
 
 Invariants:
 
@@ -10,8 +10,6 @@ Invariants:
 * The thread stops renewing a lease when the loop has been blocked for that lease's time.
 * The thread ends with its last lease, and connects only once the loop is blocked.
 
-No thread can help while C code holds the GIL. That counts as a pause of the process.
-
 Rejected: storing a longer lease. On a file or behind a pooler, a waiter cannot tell a blocked
 holder from a dead one, and would wait for minutes.
 """
@@ -19,28 +17,24 @@ holder from a dead one, and would wait for minutes.
 import asyncio
 import threading
 import time
-from collections.abc import Awaitable, Callable
-from contextlib import AsyncExitStack, suppress
+from contextlib import suppress
 from functools import partial
-from typing import Final, cast, final
+from typing import Final, final
 
+from effactor._internal.shown_errors import get_logger
 from effactor_interpreters.storage import actor_leases
 from effactor_interpreters.storage.actor_leases import LeaseTerms
 from effactor_interpreters.storage.database import Database
 from effactor_interpreters.storage.errors import StoreFailed
+from effactor_interpreters.storage.lease_thread import LeaseThread
 from effactor_interpreters.storage.loop_time import LoopTimeout
-from effactor_interpreters.storage.postgres.database import PostgresDatabase, ServerIsFull
-from effactor_interpreters.storage.sqlite.database import SqliteDatabase
-from effactor_interpreters.storage.transactions import Transaction
-from effactor_interpreters.thread_basics import start_thread_with_loop
+from effactor_interpreters.storage.postgres.database import ServerIsFull
 
-type _Write = Callable[[Callable[[], Transaction[None]]], Awaitable[None]]
-
-THREAD_NAME: Final = "effactor-actor-leases"
+_LOG: Final = get_logger("effactor.actor")
 
 
 @final
-class RenewalThread:
+class RenewalsInBlocks:
     """Renews leases in one database every *interval* seconds, each time within *timeout*."""
 
     def __init__(self, database: Database, interval: float, timeout: float) -> None:
@@ -57,11 +51,12 @@ class RenewalThread:
     def add(self, lease: LeaseTerms, longest_block: float) -> None:
         """Let *lease* outlast a block of the event loop of up to *longest_block* seconds."""
         self.on_loop_ran()
-        # If the process can start no thread, the lease only lasts as long as any other.
-        with self._lock, suppress(RuntimeError):
+        # If the process gets no thread or no loop, the lease only lasts as long as any other.
+        with self._lock, suppress(RuntimeError, OSError):
             self._longest_blocks[lease] = longest_block
             if not self._is_running:
-                start_thread_with_loop(THREAD_NAME, self._keep_renewing, asyncio.new_event_loop)
+                thread = LeaseThread(self._database, _LOG)
+                thread.start(partial(self._keep_renewing, thread))
                 self._is_running = True
 
     def remove(self, lease: LeaseTerms) -> None:
@@ -73,17 +68,15 @@ class RenewalThread:
 
     # ------------------------------------------------------------ called in the thread
 
-    async def _keep_renewing(self) -> None:
-        async with AsyncExitStack() as at_end:
-            write: _Write | None = None
-            while (leases := self._leases_to_renew()) is not None:
+    async def _keep_renewing(self, thread: LeaseThread) -> None:
+        while (leases := self._leases_to_renew()) is not None:
+            if leases:
+                backend = self._database.hints.backend
+                renew = partial(actor_leases.renew, leases, leases[0].seconds, backend)
                 # If a lease ends because of an error, its commit finds that out and reports it.
                 with suppress(StoreFailed, ServerIsFull, TimeoutError), LoopTimeout(self._timeout):
-                    if leases:
-                        write = write or self._connect(at_end)
-                        backend = self._database.hints.backend
-                        await write(partial(actor_leases.renew, leases, leases[0].seconds, backend))
-                await asyncio.sleep(self._interval)
+                    await thread.write_on_own_connection(renew, is_one_statement=True)
+            await asyncio.sleep(self._interval)
 
     def _leases_to_renew(self) -> list[LeaseTerms] | None:
         """Return the leases that the event loop has failed to renew, or None if we must end."""
@@ -96,14 +89,3 @@ class RenewalThread:
                 self._is_running = False
                 return None
             return list(blocks) if blocked_for > 2 * self._interval else []
-
-    def _connect(self, at_end: AsyncExitStack) -> _Write:
-        """Prepare a connection for this thread, because the others belong to the blocked loop."""
-        if isinstance(self._database, SqliteDatabase):
-            file = SqliteDatabase(self._database.path)
-            at_end.push_async_callback(file.close)
-            return file.write_unflushed
-        server = cast("PostgresDatabase", self._database)
-        pool = server.new_reserved_pool()
-        at_end.callback(pool.close)
-        return partial(server.write_on, pool, is_one_statement=True, waits_for_room=False)
