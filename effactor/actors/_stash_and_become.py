@@ -49,9 +49,9 @@ def stash() -> Program[Any]:
     """Stash the current message: it is handled again after `unstash_all`.
 
     Use it in a handler that returns a program: `return stash()`, or `yield from stash()` in a
-    do-block. The rest of the program still runs, but its result is not sent as a reply. An ask
-    continues to wait, and its timeout still applies. After `unstash_all`, the message is handled
-    from the beginning. A second `stash()` for the same message has no effect.
+    `@program` function. The rest of the program still runs, but its result is not sent as a reply.
+    An ask continues to wait, and its timeout still applies. After `unstash_all`, the message is
+    handled from the beginning. A second `stash()` for the same message has no effect.
 
     If the program fails or raises after `stash()`, the ask gets this error and the message is not
     stashed. A restart returns stashed messages to the front of the mailbox. When the actor stops,

@@ -116,8 +116,8 @@ def zip_(*programs: Program[Any, Any, Any]) -> Program[tuple[Any, ...], Any, Any
     Returns:
         A program that returns the tuple. At the first failure or defect, it interrupts the other
         programs, waits for their end, and ends with this failure or defect. To run programs one
-        after another, use a do-block. Type checkers infer the exact types of up to five programs.
-        For more programs, nest the calls: `zip_(zip_(p, q, r), zip_(s, t, u))`.
+        after another, use a `@program` function. Type checkers infer the exact types of up to five
+        programs. For more programs, nest the calls: `zip_(zip_(p, q, r), zip_(s, t, u))`.
     """
     check_programs("zip_", programs)
     return Zip(programs)
