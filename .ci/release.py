@@ -1,4 +1,4 @@
-"""Refuse a release whose addresses, versions or documents are not ready.
+"""Refuse to publish a commit whose addresses, versions or documents are not ready.
 
     python .ci/release.py [TAG]
 
@@ -21,8 +21,8 @@ from ruamel.yaml import YAML
 
 from effactor_interpreters.testing.addresses import is_placeholder
 
-# The pages that help a reader before the first release say so with these words.
-BEFORE_THE_FIRST_RELEASE = "on PyPI yet"
+# Until effactor is first published, the pages on installing it say so with these words.
+NOT_PUBLISHED = "on PyPI yet"
 
 
 def git(*arguments: str) -> str:
@@ -53,8 +53,9 @@ def problems_of_versions(version: str) -> Iterator[str]:
         yield f"CITATION.cff: the version is {cited}; set it to {version}, as in pyproject.toml"
     headings = re.findall(r"(?m)^## .*", read("CHANGELOG.md"))
     newest = headings[0] if headings else ""
-    if not re.fullmatch(rf"## {re.escape(version)} \(\d{{4}}-\d\d-\d\d\)", newest):
-        yield f'CHANGELOG.md: the first section is "{newest}"; call it "## {version} (YYYY-MM-DD)"'
+    name = version.removesuffix(".0")  # the manual calls 0.3.0 "version 0.3"
+    if not re.fullmatch(rf"## {re.escape(name)} \(\d{{4}}-\d\d-\d\d\)", newest):
+        yield f'CHANGELOG.md: the first section is "{newest}"; call it "## {name} (YYYY-MM-DD)"'
 
 
 def problems_of_tag(version: str, tag: str | None) -> Iterator[str]:
@@ -67,11 +68,11 @@ def problems_of_tag(version: str, tag: str | None) -> Iterator[str]:
 
 
 def problems_of_pages() -> Iterator[str]:
-    """Name each line which says that there is no release."""
+    """Name each line which says that effactor is not on PyPI."""
     for path in git("ls-files", "README.md", "docs/*.md").splitlines():
         for number, line in enumerate(read(path).splitlines(), 1):
-            if BEFORE_THE_FIRST_RELEASE in line:
-                yield f"{path}:{number}: this says that there is no release; delete that paragraph"
+            if NOT_PUBLISHED in line:
+                yield f"{path}:{number}: this says that effactor is not on PyPI; delete that paragraph"
 
 
 def problems_of_release(tag: str | None) -> Iterator[str]:

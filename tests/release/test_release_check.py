@@ -23,7 +23,7 @@ Repository = "https://code.effactor.dev/effactor"
 READY: Final = {
     "pyproject.toml": PYPROJECT,
     "CITATION.cff": "cff-version: 1.2.0\nversion: 1.4.0\n",
-    "CHANGELOG.md": "# Changelog\n\n## 1.4.0 (2031-05-06)\n\n## 1.3.0 (2031-01-02)\n",
+    "CHANGELOG.md": "# Changelog\n\n## 1.4 (2031-05-06)\n\n## 1.3 (2031-01-02)\n",
     "README.md": "# effactor\n",
     "docs/start/install.md": "# Install\n\nUse pip.\n",
 }
@@ -84,9 +84,9 @@ def test_a_ready_commit_passes_before_and_after_it_is_tagged(repository: Reposit
         ("pyproject.toml", "code.effactor.dev", "git.example.com", "Repository is the placeholder"),
         ("pyproject.toml", "1.4.0", "1.4.0.dev0", "1.4.0.dev0 is a development version"),
         ("CITATION.cff", "1.4.0", "1.3.0", "the version is 1.3.0; set it to 1.4.0"),
-        ("CHANGELOG.md", "2031-05-06", "not released yet", 'call it "## 1.4.0 (YYYY-MM-DD)"'),
-        ("CHANGELOG.md", "## 1.4.0 (2031-05-06)", "", 'the first section is "## 1.3.0'),
-        ("CHANGELOG.md", "## 1.4.0", "## Next\n\n## 1.4.0", 'the first section is "## Next"'),
+        ("CHANGELOG.md", "2031-05-06", "not released yet", 'call it "## 1.4 (YYYY-MM-DD)"'),
+        ("CHANGELOG.md", "## 1.4 (2031-05-06)", "", 'the first section is "## 1.3 '),
+        ("CHANGELOG.md", "## 1.4", "## Next\n\n## 1.4", 'the first section is "## Next"'),
         ("docs/start/install.md", "Use pip.", "It is not on PyPI yet.", "install.md:3: this says"),
         ("README.md", "# effactor", "No release is on PyPI yet.", "README.md:1: this says"),
     ],
@@ -107,6 +107,7 @@ def test_all_problems_are_listed_at_once(repository: Repository) -> None:
     citation, changelog, tag = repository.problems("v1.4.0")
     assert citation.startswith("CITATION.cff")
     assert changelog.startswith("CHANGELOG.md")
+    assert changelog.endswith('call it "## 1.4.1 (YYYY-MM-DD)"')
     assert tag == "the tag is v1.4.0, but pyproject.toml has the version 1.4.1; tag it v1.4.1"
 
 

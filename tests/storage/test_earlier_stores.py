@@ -21,7 +21,7 @@ from effactor.cli._migrations import migrations
 from effactor.durable import DurableClient
 from effactor.errors import StoreFailed
 
-REFUSAL: Final = "an early form of format 6, from before the first release"
+REFUSAL: Final = "an early form of format 6, from before version 0.1"
 # Commit d7365f3b3 had the same number of statements as d51329ad0, but not these columns.
 LATER_COLUMNS: Final = ("holder", "expires", "wanted", "backend")
 

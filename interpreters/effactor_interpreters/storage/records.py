@@ -4,6 +4,9 @@ A record is stored as a JSON object with the names of its fields, or as a JSON l
 its fields. A later release may add a field with a default, at the end. An earlier release then
 ignores that field, and may drop it when it writes the record again. If that would give a wrong
 result, the record needs a new format; see `durable/records/formats.py`.
+
+Messages can grow in the same way. On Kafka, a release ignores the headers "effactor-*" that it does
+not know. On Redis, it ignores unknown fields and options of an entry.
 """
 
 from collections.abc import Callable

@@ -27,9 +27,10 @@ Invariants:
 * A store that is too old to migrate is refused before anything is written to it.
 
 The first file had several forms before it was frozen, so a store's count of its statements means
-nothing, and we never apply them to an existing store. The second file completes the stores since
-commit d51329ad0. They keep the column `effactor_rounds.items_at_end`, which only their own release
-uses. Older stores lack `REQUIRED_COLUMN`.
+nothing, and we never apply them to an existing store. The second file completes the stores from
+before version 0.1 that still open: see the table of versions in docs/storage/upgrades.md. They keep
+the column `effactor_rounds.items_at_end`, which only the code that created them uses. Older stores
+lack `REQUIRED_COLUMN`.
 """
 
 import re
@@ -153,9 +154,9 @@ def check_format(path: str, stored_format: int) -> None:
 
 
 def too_old_message(form: str = f"an early form of format {FIRST_STORE_FORMAT}") -> str:
-    """Return the error message for a store that predates the first release."""
+    """Return the error message for a store that is too old to migrate."""
     return (
-        f"it has {form}, from before the first release, which {this_release()} "
+        f"it has {form}, from before version 0.1, which {this_release()} "
         "cannot read; finish its runs with the code that wrote it, and use a new one"
     )
 
@@ -166,7 +167,7 @@ def not_migrated_message() -> str:
 
 
 def this_release() -> str:
-    """Return a text such as "effactor 0.1.0"."""
+    """Return a text such as "effactor 0.3.0"."""
     from importlib.metadata import version  # imported here, because the import is slow
 
     return f"effactor {version('effactor')}"

@@ -12,8 +12,10 @@ A store knows its service in two ways:
 * By its code. `effactor_owners` has the top packages of the service's persistent classes, and the
   package that defines each persistent name. A process that has imported that code is that service.
 
-Commit 0cfd336ad saved no owners. Its states belong to a process that has their class, unless their
-timers name a class of another package.
+Version 0.1 saved no owners. Each of its states goes to the first process that has the state's
+class, unless its timers name a class of another package. If the store has the name of a service,
+only that service becomes the owner. But until that service starts, any process with such a class
+can use the state.
 
 Rejected:
 

@@ -110,7 +110,7 @@ def _has_data(path: str) -> bool:
 
 def _has_store(written: str) -> str:
     return (
-        f"effactor of commit 0cfd336ad has used the file {os.path.abspath(written)!r}, which "  # noqa: PTH100
+        f"effactor 0.1 has used the file {os.path.abspath(written)!r}, which "  # noqa: PTH100
         "exists; to keep its data, stop all processes, rename it together with its files -wal and "
         "-shm, and pass the new path"
     )

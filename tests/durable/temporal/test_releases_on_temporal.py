@@ -247,7 +247,7 @@ async def test_added_fields_of_failures_and_heartbeats_are_ignored(queue: Queue)
 
 
 async def test_a_run_from_before_the_formats_is_refused(queue: Queue) -> None:
-    refusal = f"development version of effactor, whose runs effactor {version('effactor')}"
+    refusal = f"from before version 0.1, whose runs effactor {version('effactor')}"
     async with queue.engine.process(script) as durable:
         with patch.object(memo, "memo_entry", return_value={}):
             run = await begin(durable, "step 0")

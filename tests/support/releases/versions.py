@@ -13,11 +13,11 @@ _PROJECT: Final = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["p
 VERSION: Final[str] = _PROJECT["version"]
 
 FORMAT_6: Final = "0cfd336ad"
-"""The commit that defines format 6. Its samples are called "0.1.0"."""
+"""Version 0.1, which defines format 6. Its samples are called "0.1.0"."""
 FORMAT_7: Final = "c4f140cba"
-"""The commit that defines format 7. Its samples are called "format-7" and "inboxes"."""
+"""Version 0.2, which defines format 7. Its samples are called "format-7" and "inboxes"."""
 OLDEST: Final = "d51329ad0"
-"""The oldest commit whose samples we keep."""
+"""The oldest commit whose stores still open. Its samples have its name."""
 PREVIOUS: Final = FORMAT_7
 """The last commit before the latest change to what we store."""
 

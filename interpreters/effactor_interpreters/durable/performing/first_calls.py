@@ -10,8 +10,8 @@ the order stays the same within a process.
 LangGraph writes its random ids into the caller's message objects, which may outlive an attempt. A
 repetition proves nothing then, so a changed first call with such a message is stuck at once.
 
-The first release wrote values into the texts of errors. So a new call is stuck too if it gets such
-a text from inside of its step, while a stored checkpoint of its name is unreached.
+Version 0.1 wrote values into the texts of errors. So a new call is stuck too if it gets such a
+text from inside of its step, while a stored checkpoint of its name is unreached.
 
 Before any other new call, while stored checkpoints are unreached, we only log a warning.
 

@@ -4,7 +4,15 @@ A run begins in `START_FORMAT`, and so does each `Again` and each round. The cal
 records that format, which decides its `RunRules`. Those never change while the journal lasts.
 
 The engine also stores the oldest format that can read the run. That is the format of its start,
-until the run writes an event that only a later release understands.
+until the run writes an event that only a later release understands. So a run of format 6
+gets format 7 once it waits for a message of `free_inbox`, gets one, or stores the ref of an inbox.
+Any run gets format 8 once its journal or a signal holds a generic model, a member from an enum's
+`_missing_`, a sentinel or a `frozendict`. In both cases, the run keeps its rules and its keys.
+
+Version 0.1 cannot compare the arguments of a run of format 7 if they contain the message of an
+`@actormethod`. So its repeated `start` of that run raises `ValueError`, and starts nothing.
+
+docs/storage/upgrades.md has the formats of each version.
 
 Invariants:
 
@@ -34,7 +42,7 @@ from effactor_interpreters.storage.schema import this_release
 from effactor_interpreters.storage.values.class_names import GENERIC, UNLISTED
 
 FIRST_FORMAT: Final = 6
-"""The format of the first release. Its calls record no format."""
+"""The format of version 0.1. Its calls record no format."""
 
 START_FORMAT: Final = 7
 """The format in which this release begins a run."""
@@ -112,8 +120,14 @@ def format_of_value(text: str) -> int:
 class RunTooNew(EffactorError):
     """A later release of effactor has written a durable run, and this release cannot read it.
 
-    Its data is intact, and a worker with the later release continues it. `signal` and `cancel`
-    still work with this release.
+    Its data is intact, and a worker with the later release continues it. With this release:
+
+    * `signal` and `cancel` work as usual, and `start` with the run's id starts nothing.
+    * Listings of runs give the reason why the run cannot be read. Its web page shows only that
+      reason, so send a signal with `effactor runs signal`.
+    * `check` reports that it cannot check the run, so `effactor runs check` has exit status 1.
+    * `prune` skips the run, and keeps the records of its transactions while it is unfinished.
+    * Each other call for the run raises this error.
 
     Attributes:
         run: The id of the run.

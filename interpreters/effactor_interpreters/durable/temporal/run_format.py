@@ -1,13 +1,15 @@
 """How a run's format version is stored on Temporal, and how we treat runs of other releases.
 
-The format is in the memo. A decision, a signal or a step's result can increase it. `Again` keeps
-it, because the call and the unread signals carry over. A child starts with the format of its own
-call.
+The format is a key of the memo, such as "format 6", and the highest number counts. A decision, a
+signal or a step's result can increase it. `Again` keeps it, because the call and the unread signals
+carry over. A child starts with the format of its own call.
 
 Temporal gives any task to any worker, and retries a failed workflow task ever more slowly. So our
 workflow, which interprets no event, also serves runs of a later format: it collects their inbox
 items, and carries out other workers' decisions. This release hands the decision and step activities
-of those runs back to the server.
+of those runs back to the server, and logs one warning. Temporal offers them again at least every 5
+seconds, and its tools show these offers as attempts of an activity. A message for an inbox stays
+with the workflow until a worker of the later release hands it to the run.
 
 Invariant: all releases derive the same commands from a history. A later release that needs other
 commands sets `WorkflowDecision.workflow_format`, and earlier releases then fail the workflow task.
@@ -23,7 +25,7 @@ from effactor_interpreters.durable.records.events import JournalEvent
 from effactor_interpreters.durable.records.programs import ProgramCall, format_in_call
 
 BEFORE_FORMATS: Final = 0
-"""The format number for runs from development versions of effactor, which stored no format."""
+"""The format number for runs from before version 0.1 that have stored no format."""
 
 _MEMO_KEY: Final = re.compile(r"format ([0-9]{1,9})")
 _LARGEST_FORMAT: Final = 999_999_999
@@ -84,6 +86,6 @@ def why_unreadable(run_format: int) -> str:
     if is_too_new(run_format):
         return f"it {formats.needs_later_release(run_format)}"
     return (
-        "it was begun by a development version of effactor, whose runs effactor "
-        f"{version('effactor')} cannot read; finish the run with that version, or terminate it"
+        "it was begun by code from before version 0.1, whose runs effactor "
+        f"{version('effactor')} cannot read; finish the run with that code, or terminate it"
     )

@@ -145,7 +145,7 @@ class RunWorkflow:
     async def run(self, inputs: Sequence[RawValue]) -> RawValue:
         """Run the program whose name is this workflow's type."""
         if self._format_in_memo == BEFORE_FORMATS:
-            # A development version of effactor started this run, in a format that we cannot read.
+            # Code from before version 0.1 started this run, in a format that we cannot read.
             # Raising fails only the current Temporal workflow task, so a worker with that version
             # can still finish the run.
             raise RunStuck(self._run, why_unreadable(BEFORE_FORMATS))

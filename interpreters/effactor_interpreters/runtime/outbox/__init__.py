@@ -4,7 +4,7 @@ They are stored in the handler's commit, and delivered afterwards, at least once
 
 * `holding`: collects them while the handler runs; what is stored, sent from memory, or refused
 * `receivers`: encodes and sends each kind of entry, and knows which receivers this process has
-* `unencoded_broadcasts`: finds the topics of the entries that commit d51329ad0 has stored
+* `unencoded_broadcasts`: finds the topics of the entries that were stored before version 0.1
 * `track_delivery`: sends the entries from one sender to one receiver, in order; the pauses
   between attempts, and after how many failures or crashes an entry is set aside; the next tick of
   a periodic timer

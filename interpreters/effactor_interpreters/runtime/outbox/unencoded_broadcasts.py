@@ -1,4 +1,4 @@
-"""Publishes the outbox entries for topics in the form that commit d51329ad0 has stored.
+"""Publishes the outbox entries for topics in the form that they had before version 0.1.
 
 The `Need` of such an entry names the topic and the publisher's class. Its body has the message as
 the handler has passed it, so the process that publishes it needs the topic's declaration.

@@ -8,7 +8,7 @@
 * `url`: reads the text of a URL, and our own options, such as `pool_size`
 * `options`: the options of libpq, and which of them we refuse
 * `destination`: completes a URL by its service and the environment
-* `earlier_address`: the database that commit 0cfd336ad has used for a URL
+* `earlier_address`: the database that version 0.1 has used for a URL
 * `connector`: tries the hosts of a URL, each for its own time; names our sessions
 * `sessions`: terminates the sessions of paused processes, and those that we have abandoned
 * `migrations`: the scripts that create and migrate the tables; the wait for their locks

@@ -1,6 +1,6 @@
-"""Where commit 0cfd336ad has put the store of a URL, if that is not where libpq connects to.
+"""Where version 0.1 has put the store of a URL, if that is not where libpq connects to.
 
-That commit let asyncpg read the URL. A service with such a URL must not start on other tables now,
+That version let asyncpg read the URL. A service with such a URL must not start on other tables,
 so `PostgresDatabase` looks at both places. These are the rules of `_parse_connect_dsn_and_args` in
 https://github.com/MagicStack/asyncpg/blob/v0.32.0/asyncpg/connect_utils.py
 """

@@ -2,7 +2,7 @@
 
 Invariants:
 
-* No store is opened while commit 0cfd336ad has another for the same URL, and none is created unless
+* No store is opened while version 0.1 has another for the same URL, and none is created unless
   we know that it has none: see earlier_address.py.
 """
 
@@ -105,7 +105,7 @@ class Tables:
         """Raise `ValueError` if the service may have its data in the *earlier* database."""
         change = (
             f"{self._where}: this URL leads to {self._destination.name}, as it does in psql, but "
-            f"effactor of commit 0cfd336ad has used {earlier.name}"
+            f"effactor 0.1 has used {earlier.name}"
         )
         way_out = (
             "write the one that you mean as postgresql://user@host:port/database, without host=, "
