@@ -72,7 +72,7 @@ def problems_of_pages() -> Iterator[str]:
     for path in git("ls-files", "README.md", "docs/*.md").splitlines():
         for number, line in enumerate(read(path).splitlines(), 1):
             if NOT_PUBLISHED in line:
-                yield f"{path}:{number}: this says that effactor is not on PyPI; delete that paragraph"
+                yield f'{path}:{number}: this says "not on PyPI"; delete that paragraph'
 
 
 def problems_of_release(tag: str | None) -> Iterator[str]:
