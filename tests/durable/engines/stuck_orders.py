@@ -325,7 +325,7 @@ class Cause(NamedTuple):
     """One way to get stuck.
 
     Attributes:
-        row: How its row in the manual begins.
+        row: How its row begins, in the manual or in `RARE_ROWS`.
         reason: A part of the reason in the run's status.
         selling: What the order does between its charge and its shipment.
         refunding: If given, the order is declined, and its cleanup does this before the refund.
@@ -346,14 +346,31 @@ class Cause(NamedTuple):
 _STEP: Final = "A step has raised"
 _CODE: Final = "The workflow's own code"
 _CLEANUP_CODE: Final = "A cleanup's own code"
-_NO_OUTCOME: Final = "A step's outcome"
-_NO_OUTCOME_IN_CLEANUP: Final = "The same in a cleanup, a tell or `uninterruptible`;"
-_NO_STATE: Final = "A step cannot load"
-_NO_STATE_IN_CLEANUP: Final = "The same in a cleanup, a tell or `uninterruptible`."
 _MISFIT: Final = "The code does not fit"
 _END: Final = "The run's result"
-_LIMITS: Final = "The run starts more"
-_CRASHES: Final = "A step outside of a cleanup keeps crashing"
+_NO_OUTCOME: Final = "no outcome"
+_NO_OUTCOME_IN_CLEANUP: Final = "uninterruptible, no outcome"
+_NO_STATE: Final = "no state"
+_NO_STATE_IN_CLEANUP: Final = "uninterruptible, no state"
+_NEW_CHECKPOINT: Final = "a new checkpoint"
+_LIMITS: Final = "the limits of Temporal"
+_CRASHES: Final = "crashes"
+_CLEANUP_CRASHES: Final = "a cleanup crashes on SQL"
+_CLEANUP_LOSSES: Final = "a cleanup crashes on Temporal"
+
+RARE_ROWS: Final = {
+    _NO_OUTCOME: ("refused", "refused", "cleans up", "continues"),
+    _NO_OUTCOME_IN_CLEANUP: ("refused", "refused", "waits", "continues"),
+    _NO_STATE: ("repeats the step", "refused", "cleans up", "continues"),
+    _NO_STATE_IN_CLEANUP: ("repeats the step", "refused", "waits", "continues"),
+    _NEW_CHECKPOINT: ("makes the new calls", "refused", "cleans up", "continues"),
+    _LIMITS: ("refused", "refused", "waits", "continues"),
+    _CRASHES: ("repeats the step", "refused", "cleans up", "needs `resume`"),
+    _CLEANUP_CRASHES: ("repeats the step", "refused", "repeats the step", "needs `resume`"),
+    _CLEANUP_LOSSES: ("repeats the step", "refused", "waits", "needs `resume`"),
+}
+"""What `resume`, `fail`, `cancel` and a fix do for the causes that the manual's table lacks."""
+
 _UNLISTED: Final = "unlisted is not among the programs"
 
 CAUSES: Final[dict[str, Cause]] = {
@@ -433,7 +450,7 @@ CAUSES: Final[dict[str, Cause]] = {
         is_from_earlier=True,
     ),
     "new-checkpoint": Cause(
-        "A step is stopped",
+        _NEW_CHECKPOINT,
         "begins a new checkpoint",
         lambda run: free_call(pay_fee, run),
         is_from_earlier=True,
@@ -496,14 +513,14 @@ CAUSES: Final[dict[str, Cause]] = {
         engine="sql",
     ),
     "cleanup-crashes": Cause(
-        "A step of a cleanup keeps crashing its worker, on SQL",
+        _CLEANUP_CRASHES,
         "has ended 10 times",
         refunding=raising_step,
         is_from_earlier=True,
         engine="sql",
     ),
     "cleanup-losses": Cause(
-        "The same on Temporal",
+        _CLEANUP_LOSSES,
         "lost 5 times",
         refunding=lambda run: free_call(call_scanner, run),
         engine="temporal",

@@ -1,7 +1,8 @@
 """Each cause of a stuck run against `resume`, `fail`, `cancel` and a deployed fix.
 
-The expected cells are read from the table in the manual. On a real engine, all cells run side by
-side, in the same three processes.
+The expected cells of the common causes are read from the table in the manual. For the rare causes,
+the run's reason must name the ways out. On a real engine, all cells run side by side, in the same
+three processes.
 """
 
 import asyncio
@@ -19,6 +20,7 @@ import pytest
 from durable.engines import stuck_orders
 from durable.engines.stuck_orders import (
     CAUSES,
+    RARE_ROWS,
     SHOP,
     TOO_LARGE,
     Account,
@@ -79,15 +81,16 @@ SUSPENDED_IN_STEP: Final = ("crashes", "cleanup-crashes", "no-handler")
 AFTER_CHECKPOINT: Final = ("checkpoint", "new-checkpoint")
 
 
-def documented_rows() -> dict[str, dict[str, str]]:
-    """Map each cause in the manual to its cells, by verb."""
+def all_rows() -> dict[str, dict[str, str]]:
+    """Map each cause in the manual, and each rare cause, to its cells, by verb."""
     page = (DOCS / "durable/stuck-runs.md").read_text(encoding="utf-8")
     table = page.partition("### The way out of each stuck run\n\n")[2].partition("\n\n")[0]
     rows = [line.strip("| ").split(" | ") for line in table.splitlines()[2:]]
+    rows += [[cause, *cells] for cause, cells in RARE_ROWS.items()]
     return {cause: dict(zip((*VERBS, "fix"), cells, strict=True)) for cause, *cells in rows}
 
 
-ROWS: Final = documented_rows()
+ROWS: Final = all_rows()
 
 
 def row_of(name: str) -> str:
@@ -193,6 +196,15 @@ async def get_stuck(durable: Durable, cell: Cell) -> None:
     status = await durable.status(cell.run)
     assert CAUSES[cell.name].reason in status.reason
     assert status.state == "stuck"
+    if row_of(cell.name) in RARE_ROWS:
+        check_named_ways_out(cell, status.reason)
+
+
+def check_named_ways_out(cell: Cell, reason: str) -> None:
+    """The manual leaves it to the reason of a rare cause to say which verbs take effect."""
+    assert ("resume" in reason) == (cell.expected("resume") != "refused"), reason
+    offers_cancel = "cancel or terminate" in reason
+    assert offers_cancel == (cell.expected("cancel") != "waits"), reason
 
 
 async def use_verb(durable: Durable, cell: Cell) -> None:
@@ -312,7 +324,7 @@ ON_TEMPORAL: Final = [name for name, cause in CAUSES.items() if cause.engine != 
 
 
 def in_batches(names: list[str]) -> pytest.MarkDecorator:
-    """The gate has one cause for each row of the manual, and the campaign has the others."""
+    """The gate has one cause for each row, and the campaign has the others."""
     one_of_each_row = {row_of(name): name for name in reversed(names)}
     in_gate = sorted({*one_of_each_row.values(), "large-child", "unlisted-child"})
     others = [name for name in names if name not in in_gate]

@@ -62,6 +62,13 @@ _DECLARED_IN_CLEANUP: Final = (
     "resume has no step to repeat, so deploy code that retries that failure, or that tolerates it, "
     "as in ensure(close.exit())"
 )
+# The ways out of a step that gets no outcome, by the commands that take effect on its run.
+_WAYS_OUT_OF_STEP: Final = {
+    "resume cancel": "you can resume, cancel or terminate the run",
+    "resume": "you can resume or terminate the run, but a cancellation has to wait",
+    "cancel": "fixed code continues the run, or you can cancel or terminate it",
+    "": "fixed code continues the run, or you can terminate it, but a cancellation has to wait",
+}
 
 
 class EndedStep(NamedTuple):
@@ -223,7 +230,8 @@ def stuck_at_step(
 ) -> CodeMismatch:
     """Return the error for a run whose *fiber* waits for a *step* that gets no outcome.
 
-    *is_resumable* means that a worker with this code would try the step again.
+    *is_resumable* means that a worker with this code would try the step again. We add the ways out
+    to *reason*, because they depend on the step's place in the program.
     """
     verbs = ["resume"] if is_resumable else []
     if fiber.cleanup:
@@ -231,7 +239,9 @@ def stuck_at_step(
     # An interrupted fiber still waits until its tell is handled.
     elif can_be_interrupted(fiber) and class_of(step.operation) is not Tell:
         verbs.append("cancel")
-    return CodeMismatch(run, reason, step.position).allowing(" ".join(verbs))
+    allowed = " ".join(verbs)
+    reason = f"{reason}; {_WAYS_OUT_OF_STEP[allowed]}"
+    return CodeMismatch(run, reason, step.position).allowing(allowed)
 
 
 def text_of_refusal(fiber: Fiber, refusal: Exception) -> str:

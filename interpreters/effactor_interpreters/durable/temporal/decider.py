@@ -339,7 +339,7 @@ class Decider:
             raise machine.stuck_at(
                 step,
                 f"its worker was lost {_MAX_LOSSES} times during the step `{step.outline}`, which "
-                "may be the cause; fix that, then resume the run, or cancel or terminate it",
+                "may be the cause; fix that before you resume the run",
                 is_resumable=True,
             )
 
