@@ -66,8 +66,14 @@ def step_progress(value: object) -> None:
 
     It never waits, and works in async code and in threads. `Durable.read_progress` yields the
     value in any process, usually within 50 ms. If the step is repeated, its new entries replace the
-    old ones: `ProgressEntry` says how a reader sees that. The entries of a task that outlives its
-    step are ignored.
+    old ones: `ProgressEntry` says how a reader sees that.
+
+    The entries of a task or a thread that outlives its step are ignored. After such an entry, no
+    checkpoint, transaction or persistent actor of that attempt commits, so that the next attempt
+    writes all entries again.
+
+    An actor on a host reaches the log until its handler returns. Its entries are skipped if the
+    system's codec cannot be pickled.
 
     It does nothing outside of a durable run, and on Temporal. So a test can call the function of a
     step directly.

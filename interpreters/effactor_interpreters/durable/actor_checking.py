@@ -4,8 +4,8 @@ Invariants:
 
 * It takes no lease, and creates no actor. So it cannot call `load_state`.
 * Its memory does not grow with the store: rows come in pages, and equal problems are counted.
-* A row counts only if an imported class has the persistent name of its actor, because services may
-  share a store. The result names the others.
+* A row counts only if an imported class has the persistent name of its actor. Any other row may
+  belong to a module that only another process of the service imports. The result names those rows.
 * The result also names the outbox entries of which it could decode only the outside.
 * A topic may have its own codec. So its message is a problem only if we know its declaration.
 * A reply that cannot be read blocks a deploy only if an unfinished run may repeat its message.

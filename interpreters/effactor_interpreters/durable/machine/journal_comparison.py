@@ -7,6 +7,9 @@ Otherwise the run is stuck. An unsettled reaction is a lower bound: code may add
 Invariant: what a version of the code adds to a journal never makes that version stuck. So the last
 version that has continued a run can always replay it.
 
+The journal has only steps and waits. So if a branch of a `race` computes for long without either,
+and no step or timer has decided that race, any edit of the branch can change the winner.
+
 Rejected:
 
 * Deriving keys from a step's content. Two equal steps exchanged their outcomes when they were

@@ -6,7 +6,8 @@ parallel branch, a timeout or a larger size can end it. So the run logs a warnin
 
 Nothing is stored for this. The reason in a status is derived from the tickets at each reading, so
 it goes away with the wait. A ticket is the key of its step, and so contains the step's position,
-which tells whether it was taken inside of another ticket's `with_permit`.
+which tells whether it was taken inside of another ticket's `with_permit`. On Temporal, only the
+status that a worker reads has that reason.
 """
 
 from collections import Counter

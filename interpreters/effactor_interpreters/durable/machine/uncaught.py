@@ -10,8 +10,9 @@ Invariants:
 
 * Whatever would catch an exception under `run_free` catches it here. But only code inside a cleanup
   can catch that cleanup's error, and there a declared failure is held back too.
-* `raise` never ends a run. An exception that is caught and raised again is held back like a new
-  exception, unless an operator has let it propagate. The same holds for an exception group.
+* An undeclared exception never ends a run by itself. If it is caught and raised again, it is held
+  back like a new exception, unless an operator has let it propagate. The same holds for an
+  exception group. A declared failure stays declared when it is raised again, and so ends the run.
 * Each `fail` command from an operator lets one exception propagate, or abandons the one cleanup in
   which it was raised. An error in another cleanup is held back again.
 * A program never sees a refusal, or the error of an abandoned cleanup. The whole run is interrupted

@@ -1,6 +1,9 @@
 """Find the step whose error has ended a run, and the step that a run is about to retry.
 
 The list of runs and the page of one run both ask here, so they name the same step.
+
+We find the step by comparing its error with the run's. If the error is a plain value or the reply
+of an actor, we cannot tell it from an equal error that the workflow itself has made.
 """
 
 import math

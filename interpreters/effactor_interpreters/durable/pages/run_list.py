@@ -1,4 +1,7 @@
-"""The list of runs: stuck runs first, and newest first within each state."""
+"""The list of runs: stuck runs first, and newest first within each state.
+
+A search by the beginning of an id does not count its matches.
+"""
 
 from functools import partial
 from typing import Final, NamedTuple

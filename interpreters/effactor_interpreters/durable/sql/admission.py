@@ -7,7 +7,8 @@ Invariants:
   no cursor, because a lower number can be committed later.
 * A request that cannot be performed is *set aside*: its row gets an `error`, and stays for an
   operator. No statement looks at that row again, so it blocks nothing.
-* An `error` quotes no argument and no value, because it is also written to the log.
+* An `error` quotes no argument and no value, because it is also written to the log. The log line is
+  lost if the process dies or loses its connection at that commit, but the row always has the error.
 """
 
 import json

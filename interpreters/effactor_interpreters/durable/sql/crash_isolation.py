@@ -9,6 +9,9 @@ Suspects are resumed in a few groups, one group at a time. Before a group starts
 column. So `strikes` counts the crashes that are attributed to a run. After a crash, the runs with
 the highest count go first, in smaller groups. Soon a single run has the highest count, and it
 becomes stuck at `MAX_ATTRIBUTED_CRASHES`.
+
+A `cancel` lets such a run continue, so that it can clean up. If the step that crashes is itself
+part of a cleanup, nothing interrupts that step, and so `cancel` repeats it, as `resume` does.
 """
 
 import asyncio

@@ -3,6 +3,8 @@
 Most of a backlog waits in the database, where no timeout has started and other replicas can take
 it. If a step still finds no free thread, as in a large `gather`, it queues here. The journal
 records that, and the timeouts directly around the step start once it has a thread, on any replica.
+A timeout that began at an earlier step keeps counting. It restarts only if the run has done nothing
+under that timeout but wait in a `join`.
 
 Invariants:
 

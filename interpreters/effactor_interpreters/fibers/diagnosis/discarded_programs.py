@@ -18,6 +18,9 @@ report it only if its receiver ignores it. Even that can be correct: a workflow 
 step to a caller that does not need it. So this never makes a durable run stuck. It only
 fails a test, whose error says how to ignore the result on purpose.
 
+We do not notice a step that is appended to a list and never run, because the list refers to it. Nor
+do we notice the discarded call of a generator that lacks `@program`, because that builds no node.
+
 Rejected: `sys.setprofile`, which makes newer Pythons instrument all code again at each call;
 `__del__` on programs, which would slow down each step of each interpreter; and only reading the
 source, which does not reveal what a function returns.

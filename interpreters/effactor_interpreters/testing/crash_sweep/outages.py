@@ -295,7 +295,14 @@ def _error_for(step: DurableStep, waiting: Fiber) -> Loss:
     """Choose the error to inject into a step that is part of a cleanup.
 
     We prefer the kind of error that triggered the cleanup, unless the step's `retry` expects a
-    different kind.
+    different kind. The first of these cases that applies decides:
+
+    * An ask fails with `AskTimeout`.
+    * A step with a `retry` fails as that `retry` expects, if possible with the triggering class.
+    * If an exception of the user's code or of a library triggered the cleanup, the step raises an
+      exception of that class.
+    * A step with a timeout inside the cleanup never answers.
+    * Any other step raises `ConnectionError`.
     """
     ask_timeout = ask_timeout_of(step, _TEXT)
     if ask_timeout is not None:
