@@ -325,7 +325,7 @@ def _replay_report(target: str, run: SimulatedRun[Any], *, whole_trace: bool) ->
     if whole_trace:
         lines += run.trace._to_text().splitlines()
     else:
-        marks = dict.fromkeys(run.recorded.deviating_steps, "<- differs from the default order")
+        marks = dict.fromkeys(run.recorded.deviating_steps, "differs from the default order")
         drawn = Trace(tuple(with_signals(run.recorded.trace, run.recorded.signals)))
         lines += [f"  {line}".rstrip() for line in sequence(drawn, marks, ending)]
     return [*lines, "", f"  {run.steps:,} steps, digest {run.digest}"]

@@ -138,6 +138,11 @@ def test_trace_lists_everything_that_happened(shell: Shell) -> None:
     assert shell.effactor("replay", "race:race", token).out.count("begin") == 1
 
 
+def test_the_note_of_a_deviation_has_one_arrow(shell: Shell) -> None:
+    token = token_in(shell.effactor("simulate", "race:race").out)
+    assert shell.effactor("replay", "race:race", token).out.count("<- ") == 1
+
+
 def test_a_verdict_carries_its_numbers(shell: Shell) -> None:
     result = shell.effactor("simulate", "race:fine", "--schedules", "40", "--strategy", "random")
     assert result.status == 0

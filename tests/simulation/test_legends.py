@@ -1,4 +1,4 @@
-"""Each text that the diagram of a failure cuts is spelled out in a legend."""
+"""A diagram's legend explains its signs, and spells out each text that it cuts."""
 
 import html
 import re
@@ -11,8 +11,11 @@ from effactor import Actor, free_ask
 from effactor.interpreters import Simulation, SimulationFailure, explore
 from effactor.programs._names import brief
 from effactor.traces import Trace, TraceRecord
+from effactor.traces._record import Kind
+from effactor_interpreters.simulation.events.packets import PacketLabel
 from effactor_interpreters.simulation.reports.diagram import sequence
-from effactor_interpreters.simulation.reports.legend import Legend
+from effactor_interpreters.simulation.reports.legend import Legend, Sign
+from effactor_interpreters.simulation.world.signal_log import Words
 
 LONG = "a-job-whose-name-is-much-longer-than-any-label-of-an-arrow-may-be"
 
@@ -52,8 +55,55 @@ def labels_of(lines: list[str]) -> list[str]:
     return re.findall(r"\|-+(.+?)-*>\|", "\n".join(lines))
 
 
-def test_a_diagram_that_cuts_nothing_has_no_legend() -> None:
-    assert drawn(Wake("a"), -1, "x")[-1] == "x fails"
+def signs_in(lines: list[str]) -> list[Sign]:
+    text = " ".join(" ".join(lines).split())
+    return [sign for sign in Sign if f"{sign.text} {sign.meaning}" in text]
+
+
+@pytest.mark.parametrize(
+    ("kind", "target", "subject", "signs"),
+    [
+        ("ask", "/b", 1, [Sign.ASK]),
+        ("tell", "/b", "late", [Sign.TELL]),
+        ("reply", "/b", 1, [Sign.TELL]),
+        ("failure", "/b", ValueError(), [Sign.FAILURE]),
+        ("ask", "/b", Words("late 1"), [Sign.ASK, Sign.LATE_MESSAGE]),
+        ("tell", "/b", Words("waits (1)"), []),
+        ("tell", "/b", PacketLabel("vote"), [Sign.PACKET]),
+        ("tell", "/b", PacketLabel("(part of) vote"), [Sign.PACKET, Sign.SPLIT_PACKET]),
+        ("tell", "/b", PacketLabel("(lost) vote"), [Sign.PACKET, Sign.LOST_PACKET]),
+        ("wake", "/a", None, [Sign.WAKE_UP]),
+        ("failure", "/a", ValueError(), []),
+    ],
+)
+def test_the_legend_explains_just_the_signs_of_its_diagram(
+    kind: Kind, target: str, subject: object, signs: list[Sign]
+) -> None:
+    lines = sequence(Trace((TraceRecord(1, kind, "/a", target, subject),)), {}, "fails", 40)
+    assert signs_in(lines) == signs
+    assert max(map(len, lines)) <= 40
+
+
+def test_the_legend_omits_the_sign_of_an_event_that_is_not_drawn() -> None:
+    tells = [TraceRecord(n, "tell", "/a", "/b", n) for n in range(2, 40)]
+    trace = Trace((TraceRecord(1, "ask", "/a", "/b", 1), *tells))
+    assert signs_in(sequence(trace, {}, "fails")) == [Sign.TELL]
+
+
+def test_a_diagram_with_many_differences_keeps_room_for_its_signs() -> None:
+    kinds: list[Kind] = ["ask", "tell", "failure"]
+    records = [TraceRecord(n, kinds[n % 3], "/a", "/b", Wake(f"{n}-{LONG}")) for n in range(1, 60)]
+    lines = sequence(Trace(tuple(records)), {}, "fails", height=50, differing=range(59, 0, -1))
+    assert signs_in(lines) == [Sign.ASK, Sign.TELL, Sign.FAILURE]
+    assert len(lines) <= 50
+
+
+def test_a_report_has_the_legend_of_its_signs() -> None:
+    assert Sign.ASK in signs_in(failure_with("a").explain().splitlines())
+
+
+def test_a_diagram_that_cuts_nothing_spells_out_nothing() -> None:
+    assert drawn(Wake("a"), -1, "x")[-2:] == ["x fails", "legend: -->  a tell or a reply"]
 
 
 def test_a_cut_heading_is_spelled_out() -> None:

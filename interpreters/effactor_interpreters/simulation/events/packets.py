@@ -17,6 +17,12 @@ from effactor_interpreters.simulation.events.events import SimulatedEvent, menti
 SHOWN_BYTES: Final = 200
 """How many bytes of a packet we keep for reports."""
 
+LOST: Final = "(lost)"
+"""The start of the label of a packet that does not reach an open socket."""
+
+PART_OF: Final = "(part of)"
+"""The start of the label of a packet that the simulator has split."""
+
 _TOPIC_BYTES: Final = 24
 """Enough bytes for the type of a message, even in JSON, and few enough to leave out most data."""
 
@@ -117,8 +123,8 @@ class Packet:
             return _LABELS[self.transfer.news]
         words = readable_words(self.data) or self.content
         if self._misses_its_socket():
-            return f"(lost) {words}"
-        return f"(part of) {words}" if self.cut else words
+            return f"{LOST} {words}"
+        return f"{PART_OF} {words}" if self.cut else words
 
     def _misses_its_socket(self) -> bool:
         return self.transfer is not None and self.transfer.news is News.UNDELIVERED

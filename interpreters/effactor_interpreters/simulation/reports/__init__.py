@@ -5,7 +5,7 @@ Writing the reports:
 * `facts`: the record of a failure, from which all reports are made
 * `explain`: writes the text report with its replay command, and decides what fits on one screen
 * `diagram`: the sequence diagram in plain text; folds repeated rounds
-* `legend`: shortens the texts of a diagram, and spells them out below it
+* `legend`: explains the signs of a diagram; shortens its texts, and spells them out below it
 * `nodes`: a node is one column, and a packet is an arrow; which events of a node are routine
 * `ticks`: finds the ticks of heartbeats, and chooses those that the diagrams fold
 * `differences`: the events that a passing run lacks, which no diagram folds

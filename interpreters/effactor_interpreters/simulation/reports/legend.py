@@ -1,23 +1,60 @@
-"""`Legend`: shortens the texts of a diagram, and spells them out below it.
+"""The lines below a diagram: what its signs mean, and the full form of each shortened text.
 
 Invariants:
 
+* A diagram explains only the signs that it uses.
 * Two texts that differ are never shortened to the same text.
-* The legend has a limited number of lines, and says how many texts it has left out.
+* The shortened texts get a limited number of lines, and the last says how many are left out.
 
 Rejected: wider columns, because some name is always longer.
 """
 
+from collections.abc import Collection
+from enum import Enum
 from itertools import count
 from textwrap import wrap
 from typing import Final, final
 
 from effactor_interpreters.simulation.choices.conditions import plural
+from effactor_interpreters.simulation.events.packets import LOST, PART_OF
 
 FULL_WIDTH: Final = 160
 """How many characters of a text the legend shows."""
 
 _KEY_WIDTH: Final = 30  # of a longer shortened text, the legend repeats only the end
+
+LATE: Final = "late"
+"""The first word on the arrow of a message that a timer has overtaken."""
+
+
+class Sign(Enum):
+    """The signs of a diagram that do not explain themselves, each with its meaning."""
+
+    ASK = "-->>", "an ask; its reply may be left out"
+    TELL = "-->", "a tell or a reply"
+    PACKET = "-->", "a packet arrives; the arrow has its first readable words, or its size"
+    FAILURE = "!", "the handler has failed, and the sender gets this error"
+    LATE_MESSAGE = LATE, "this message was still on its way when the timer above it fired"
+    SPLIT_PACKET = PART_OF, "the simulator has split this packet"
+    LOST_PACKET = LOST, "this packet was dropped or cut off, or has found no open socket"
+    WAKE_UP = "continues", "a task or a handler resumes after an await"
+
+    def __init__(self, text: str, meaning: str) -> None:
+        self.text = text
+        self.meaning = meaning
+
+
+def explain_signs(signs: Collection[Sign], width: int) -> list[str]:
+    """Return lines of at most *width* characters that say what each of *signs* means."""
+    longest = max((len(sign.text) for sign in signs), default=0)
+    lines: list[str] = []
+    for sign in Sign:
+        if sign in signs:
+            title = "" if lines else "legend:"
+            margin = f"{title:8}{sign.text:{longest}}  "
+            indent = " " * len(margin)
+            lines += wrap(sign.meaning, width, initial_indent=margin, subsequent_indent=indent)
+    return lines
 
 
 def cut(text: str, width: int) -> str:
