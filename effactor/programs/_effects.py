@@ -315,7 +315,8 @@ def handle(*entries: Any) -> Any:
     for all those that `Operation` describes.
 
     An operation is a program, so the function can return it, or a program that contains it. The
-    outer handlers then get the operation, and finally the interpreter.
+    outer handlers then get the operation, and finally the interpreter. `scoped` ends its actors
+    with the operations `Stop` and `Join`, so a handler that gets those must let them run.
 
     With six or more handlers, mypy may miss an unhandled effect. To avoid this, use groups, which
     are also one level: `handle(handle(a, b, c), handle(d, e, f))`.

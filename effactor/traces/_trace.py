@@ -26,6 +26,12 @@ class Trace:
     `print(trace)` shows a tree; in a notebook it is a diagram. The trace of a dry run is false
     unless the program has succeeded.
 
+    A dry run shows an error with its text, and with the attributes that this text leaves out, as in
+    `Declined: no funds (card='visa')`. It omits the fields that the error's class hides from its
+    repr. If a fork takes a step in the middle of another section, the tree repeats the heading of
+    that section below the fork. Sections that are nested more than 32 deep have no heading, but
+    their steps and their skipped cleanups still appear.
+
     Attributes:
         records: The events.
         outcome: The exit of the program; None if it is unknown, or if the trace contains several

@@ -1,4 +1,4 @@
-"""The page "Write an interpreter" lists exactly the operations that `step` can offer."""
+"""The docstring of `step` lists exactly the operations that `step` can offer."""
 
 import inspect
 import re
@@ -17,32 +17,23 @@ from effactor.programs._operation import InternalOperation
 from effactor_interpreters.fibers.synchronous import ENGINE
 
 ROOT: Final = Path(__file__).parents[2]
-PAGE: Final = (ROOT / "docs/workflows/write-an-interpreter.md").read_text("utf-8")
 
 
 class Row(NamedTuple):
-    """What the page says of an operation. Without a public class, it names no module."""
+    """What the docstring says of an operation. Without a public class, it names no module."""
 
     name: str
     module: str | None
-    attributes: list[str]
 
 
-def names_in(cell: str) -> list[str]:
-    return re.findall(r"`([\w.]+)`", cell)
-
-
-def rows_of_the_guide() -> list[Row]:
+def rows_of_the_docstring() -> list[Row]:
     rows: list[Row] = []
-    for introduction, table in re.findall(r"(.*)\n\n((?:\|.*\n)+)", PAGE):
-        module = re.search(r"from `(effactor\.\w+)`", introduction)
-        for line in table.splitlines()[2:]:
-            cells = line.strip("|").split("|")
-            for name in names_in(cells[0]):
-                if module is None:
-                    rows.append(Row(name, None, []))
-                else:
-                    rows.append(Row(name, module[1], names_in(cells[2])))
+    docstring = inspect.getdoc(step) or ""
+    for introduction, items in re.findall(r"(.*)\n\n((?:- .*\n)+)", docstring):
+        module = re.search(r"in `(effactor\.\w+)`", introduction)
+        for item in items.splitlines():
+            names = re.findall(r"`(\w+)`", item.partition(":")[0])
+            rows.extend(Row(name, module[1] if module else None) for name in names)
     return rows
 
 
@@ -69,7 +60,7 @@ def first_request_of(workflow: Program[Any, Any, Any]) -> str:
     return name
 
 
-ROWS: Final = rows_of_the_guide()
+ROWS: Final = rows_of_the_docstring()
 OPERATIONS: Final = operations_of_programs()
 
 
@@ -79,7 +70,7 @@ class Unhandled(Effect[None]): ...
 def test_it_lists_each_operation_that_the_engine_leaves_to_an_interpreter() -> None:
     left = [name for name, operation in OPERATIONS.items() if operation not in ENGINE]
     effect = first_request_of(perform(Unhandled()))
-    advice = "change the tables of operations in docs/workflows/write-an-interpreter.md"
+    advice = "change the lists of operations in the docstring of step"
     assert sorted(row.name for row in ROWS) == sorted([*left, effect]), advice
 
 
@@ -92,13 +83,11 @@ def test_a_listed_operation_arrives_as_a_request(name: str) -> None:
 
 
 @pytest.mark.parametrize("row", [row for row in ROWS if row.module], ids=lambda row: row.name)
-def test_a_public_operation_has_the_listed_module_and_attributes(row: Row) -> None:
-    module = import_module(str(row.module))
-    assert row.name in module.__all__
-    assert set(row.attributes) <= set(getattr(module, row.name).__slots__)
+def test_a_public_operation_is_in_the_listed_module(row: Row) -> None:
+    assert row.name in import_module(str(row.module)).__all__
 
 
-def test_the_operations_of_the_last_table_have_no_public_class() -> None:
+def test_the_operations_of_the_last_list_have_no_public_class() -> None:
     packages = [
         import_module(f"effactor.{name}") for name in ("actors", "programs", "streams", "topics")
     ]

@@ -406,6 +406,43 @@ def step[A, E](program: Program[A, E, Any]) -> Stepping[A, E]:
     Each timeout is a `Sleep` request, including the timeout in `free_ask(..., timeout=3)`. If you
     complete this sleep first, the ask is cancelled, and fails with `AskTimeout`.
 
+    The three lists below have all operations that can arrive, apart from your own subclasses of
+    `Operation`. Branches, forks, queues, semaphores and deferred values never arrive.
+
+    These classes are in `effactor.actors`, where each one describes its attributes:
+
+    - `Ask`: answer with the reply.
+    - `AskEphemeral`: answer with the reply of a new actor.
+    - `AskStream`: answer with a `Replies` object. Its methods make requests of the last list.
+    - `Tell`, `Stop`, `Watch`, `Unwatch`: answer with None.
+    - `Join`: answer with None, once the actor has stopped.
+    - `Spawn`: answer with the ref of the new actor.
+    - `Lookup`: answer with the ref, or fail with `ActorNotFound`.
+    - `Self`: answer with a ref that stands for this run.
+    - `OpenInbox`: answer with the result of `OpenInbox.new_inbox`, with a new name each time.
+
+    These classes are in `effactor.programs`:
+
+    - `Call`: answer with the function's result, which you await if it is awaitable.
+    - `Sleep`: answer with None, once the time is over. A pause of `retry` is a sleep too.
+    - `Now`: answer with a `datetime` in UTC.
+    - `Random`: answer with a `float` of at least 0 and below 1.
+    - `Uuid`: answer with a `UUID`.
+    - `Log`: answer with None. `free_progress` arrives in this form too.
+    - `Signal`: answer with the value of the next signal of that name, or the inbox's next message.
+    - `Patched`: answer with True, unless you replay a run of older code.
+
+    The remaining operations have no public class, and their attributes can change with any version.
+    Refuse them with `Request.die`. You see their names if you print `request.operation`:
+
+    - `Perform`: an effect or a service that has no handler.
+    - `Publish`, `Subscribe`, `Subscribers`: the operations of topics.
+    - `Open`, `AwaitSource`, `Late`: the sources and the joins of streams.
+    - `NextReply`, `CloseReplies`: the methods of `Replies`.
+    - `ScheduleOnce`, `CancelTimer`, `CancelNamedTimer`: setting and cancelling an actor's timers.
+    - `Stash`, `UnstashAll`, `Become`, `Unbecome`: an actor's stash, and changes of its behavior.
+    - `StartIndependent`: the operation of `free_start`.
+
     Args:
         program: The program. It may perform effects that it does not handle.
 

@@ -13,6 +13,11 @@ suspended turn, as always, and the run continues.
 At an empty mailbox the thread waits for a moment. Throughout the run, other threads append their
 messages themselves, so a busy actor needs no event loop at all.
 
+A message still goes through the event loop if it has options, or if a thread asks with a timeout.
+So does each message of an actor that is persistent, virtual or a pool, or that has middleware, a
+stop policy or a mailbox with limits. So does each message of a system with tracing, metrics,
+listeners for messages, `propagate=` or `slow=`.
+
 Invariants:
 
 * During a run the actor is suspended, so the event loop takes no message.
