@@ -579,8 +579,12 @@ class Actor(Generic[M_contra]):
         """Restore a state that `save_state` returned.
 
         effactor calls it when a persistent actor starts with a stored state, and again later, for
-        example to undo the changes of a handler that has failed. It may be `async def` or return a
-        program. An exception is a failure of the actor, like an exception of a handler.
+        example to undo the changes of a handler that has failed. It also runs after each handler
+        that has changed the state, kept a part of its message, or asked another actor, so that the
+        state shares no object with a message or a reply.
+
+        It may be `async def` or return a program. An exception is a failure of the actor, like an
+        exception of a handler.
 
         Args:
             state: A copy of the state, which the actor may change.

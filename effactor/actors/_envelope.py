@@ -349,7 +349,11 @@ class MiddlewareContext(Envelope, Protocol):
 
     @property
     def stashed(self) -> bool:
-        """Whether the handler has stashed the message. It has no reply yet and arrives again."""
+        """Whether the handler has stashed the message. It has no reply yet and arrives again.
+
+        This is also true if the message has to wait for an overdue timer of a persistent actor.
+        Such a message passes through the middleware twice.
+        """
         ...
 
     @property

@@ -46,6 +46,12 @@ class Faults:
     `crash`, `restart` and `duplicate` also take the names of stream agents. Each of them makes an
     agent handle an event again, as after a crash of its worker before the commit.
 
+    If several replicas have a copy of an actor, `crash` and `restart` hit the copy in the oldest
+    system, and `pause` hits all copies.
+
+    A search spreads its faults over the whole test. A single run of `simulate` does not know how
+    long the test is, so its faults tend to come early.
+
     Args:
         budget: The maximum number of faults in one run, at least 0. Planned faults do not count.
             With None, only the kinds that have their own maximum are limited.
@@ -54,7 +60,8 @@ class Faults:
         pause: An actor does nothing for some time.
         slow: The messages to an actor arrive after all other messages for some time.
         drop: A message is lost. An ask then ends with its timeout, or with `AskLost`.
-        duplicate: A message arrives twice.
+        duplicate: A message arrives twice, and never three times. If the budget would allow a
+            second copy, the verdict does not say that all schedules were tried.
         delay: A message, and those behind it, arrive late.
         reorder: A message arrives after the next message from the same sender.
         partition: An actor cannot send messages, cannot receive them, or both, for some time. Or

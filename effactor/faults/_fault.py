@@ -215,7 +215,8 @@ def crash(
         before_effect: Crash before the n-th effect of the programs that the actor runs.
         after_effect: Crash after the start of this effect, when its message is already sent.
         at: Crash at this virtual time, in seconds. If the actor has not started by then, crash as
-            soon as it has.
+            soon as its `on_started` has returned. The other faults of an actor wait in the same
+            way, and their duration counts from then. A partition does not wait.
 
     Returns:
         The fault.

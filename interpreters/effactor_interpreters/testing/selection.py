@@ -2,6 +2,9 @@
 
 The *whole suite* is what a plain `pytest` runs in the project's root folder. So the filters in
 `addopts` belong to the suite, and `pytest tests` is the whole suite if all tests are in `tests`.
+
+A *selection* is a command with the id of a test, with paths that leave out a file of tests, or with
+its own `-k`, `-m`, `--deselect`, `--ignore` or `--lf`.
 """
 
 from argparse import ArgumentParser

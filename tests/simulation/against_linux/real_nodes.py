@@ -4,8 +4,9 @@ The steps run in lockstep. After each, we wait until the kernel says that all is
 of each node sleeps and has not run since our last look, and TCP has nothing left to deliver. A
 virtual cable delivers a packet during the sender's system call, so none is under way by then.
 
-The simulator differs from Linux in the ways that the limits in docs/simulation/network.md and
-docs/simulation/clusters.md state. These are all that the comparison excuses:
+The simulator differs from Linux in the ways that docs/simulation/network.md,
+docs/simulation/clusters.md and the headers in simulation/sandbox/network state. These are all
+that the comparison excuses:
 
 * There is no ICMP: the firewall drops it.
 * A partition in one direction does not stall the other: the firewall lets bare acknowledgements

@@ -6,6 +6,10 @@ lies among the libraries. So a file is the user's if it is not installed, or if 
 * was installed from a local folder, or from an archive that still lies in its project's folder; or
 * defines a workflow, an actor or the web application. `add_application` is told of those.
 
+A workflow with `@program`, an actor, a stream agent, and a step with `@transaction` or `@atomic`
+count once their module is imported. The web application is an app of FastAPI, Starlette or Flask in
+a global variable, Django's `ROOT_URLCONF`, or an endpoint that `pytest --races` is racing.
+
 Invariant: effactor, the standard library and the web frameworks are never the user's code.
 
 Rejected: counting each local archive. `pip install wheels/*.whl` installs all libraries that way.

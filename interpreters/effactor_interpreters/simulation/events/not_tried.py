@@ -51,6 +51,7 @@ FURTHER_SWITCHES: Final = "further thread switches at calls that need not wait; 
 PARALLEL_STATEMENTS: Final = "two statements that Postgres executes at the same time"
 WOKEN_STATEMENTS: Final = "other orders of statements that one commit wakes"
 DEADLOCK_VICTIMS: Final = "other victims of a deadlock"
+# We see only the calls in the text of a request, and miss those in triggers and functions.
 RANDOM_NUMBERS: Final = "other random numbers of {database} ({call}); draw the number in Python"
 
 # The end of a run

@@ -12,7 +12,10 @@ A real set could have the same order, and `StableSet` passes for `set` in `isins
 as the key of a dict, and in `set[int]`. Only `is` cannot be imitated. We look for it in the code
 objects of the module's functions, so no source file is needed. We miss a comparison through a
 variable, in C code, or in another module. So `replaced_set_note` tells where `StableSet` may have
-caused an error.
+caused an error. Code that accepts only the exact class, as `marshal` does, notices the subclass.
+
+Set literals, comprehensions and `field(default_factory=set)` do not look the name up during a run,
+so they keep their unstable order.
 
 Rejected:
 

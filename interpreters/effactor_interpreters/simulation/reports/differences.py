@@ -8,6 +8,9 @@ among the events of other routes. An event differs in two cases:
 * Of the other events on its route, it is the first whose counterpart has another value. A second
   lease is such an event, even if its holder gets a lease later in the passing run too.
 
+If more events differ than fit on one screen, the text diagram has the first ones on each route. The
+HTML page shows both runs.
+
 Invariant: the differences only choose what a diagram draws. No sentence of a report rests on them.
 """
 

@@ -11,6 +11,10 @@ reading in two ways, each of which sees what the other misses:
 * `note_real_times` looks for a moment of the real present among the test's variables. It is cheap,
   so each failing run gets it. It also sees calls from C, as by pydantic. It only adds a note.
 
+So a call that only a later schedule makes fails no search, and neither does a call from C or from a
+library. `simulate` and tests with Hypothesis do not watch for calls. In a test,
+`sim.allow(EscapedEffect)` allows the real clock, and no other escape.
+
 `sys._getframe` is documented: https://docs.python.org/3/library/sys.html#sys._getframe
 
 Rejected: replacing the C function inside the saved object, as time-machine does. Without an

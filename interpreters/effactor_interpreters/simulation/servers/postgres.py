@@ -16,7 +16,8 @@ Invariants:
 * The implicit commit of a statement that may change rows is a step of its own, so that another
   statement can run before it. In the extended protocol the commit is the Sync, which the proxy
   keeps back. A simple query gets BEGIN and COMMIT around it. The client sees the same replies as
-  without that, and sees them only after the commit.
+  without that, and sees them only after the commit. `CALL`, `DO`, `COPY` and changes of the schema
+  get no separate step for their commit.
 
 Rejected:
 

@@ -6,7 +6,8 @@ stage needs a limit of its own. `share` keeps an early stage from using up the l
 
 Invariants:
 
-* Without a time limit, only steps count, so a report is the same on every machine.
+* Without a time limit, only steps count, so a report is the same on every machine. The
+  analysis of a saved token, or of an example of Hypothesis, never has a time limit.
 * No rerun begins after the budget has ended. A rerun that has begun is never interrupted.
 * If a rerun was refused, the report says that the analysis was cut short.
 

@@ -6,7 +6,8 @@ target sends or receives something, in which something is sent to it, or in whic
 
 `fault_window` moves the last fault past one landmark after the other, in both directions. Up to the
 fault, such a rerun repeats the run without this fault, so we take the landmarks from that run.
-Unlike the failing run, it also shows the messages that the fault destroys.
+Unlike the failing run, it also shows the messages that the fault destroys. We move no
+planned fault, and no fault of a single message or call, such as `drop`.
 
 Invariants:
 

@@ -6,12 +6,17 @@ to expire, although `max_delay` does not reach it. That spends none of `max_dela
 Invariant: a forced timeout makes no other timeout fire, and no retry give up. Three rules keep it:
 
 * We force a timeout only if the program's frames and the schedule show that another attempt
-  follows, and that it begins before any enclosing timeout expires.
-* The clock moves to the deadline only if no other timer is affected. Otherwise it stands still.
+  follows, and that it begins before any enclosing timeout expires and before a sleep of the test
+  ends. To learn that, we call the predicate of `while_` and the function of `alt` in advance, with
+  a timeout error. We force only the timeouts of a retry's first attempts: `_LAST_FORCED_ATTEMPT`.
+* The clock moves to the deadline only if no other timer is affected. Otherwise it stands still,
+  and the timeout expires early.
 * What we cannot foresee makes the run *inconclusive*: it ends, and is no failure. A do-block may
   catch the error, another timeout may come due during the further attempts, or those may all fail.
+  The verdict counts such runs in its line `allowed`, as "TimeoutError (came early)".
 
-The timeouts of a durable run are not forced, because the run compares them with the clock.
+The timeouts of a durable run are not forced, because the run compares them with the clock. Nor are
+those of a streamed reply, or those in an `async def`.
 
 Rejected:
 

@@ -14,6 +14,7 @@ Invariants:
   unique index; here it waits for an advisory lock on the real server.
 
 A call always reads the latest state of the runs, even if its transaction has an older snapshot.
+Only a second `start` of one id fails to serialize.
 
 Rejected: hooks in each driver. They would miss a COMMIT in raw SQL, and we would have to track
 savepoints ourselves.

@@ -5,6 +5,9 @@ and handlers make, and all that those make. Each of them stores its `Owner`. A c
 pause holds them, and a partition separates the sockets of two owners. They all read the owner's
 clock.
 
+A future's done callback belongs to whoever has added it, and the job of an executor to whoever has
+submitted it. `sandbox.network` has the rules for sockets that several actors use.
+
 Invariants:
 
 * A crashed owner stays crashed. The restarted actor is a new owner, with the same path.

@@ -1,7 +1,8 @@
 """`Transit`: the packets and messages that are under way, in a run with `latency`.
 
 Each of them gets a time from the seed, and becomes an event only after that time. From then on it
-is like any other event: faults can hit it, and `max_delay` can make it late.
+is like any other event: faults can hit it, and `max_delay` can make it late. Once the test has
+returned, or `sim.settle()` has stopped the timers, whatever is still under way arrives at once.
 
 Invariants:
 

@@ -155,7 +155,11 @@ class Ledger:
                 self.skipped[route] = SkippedRoute(reason, test)
 
     def has_writing_request(self) -> bool:
-        """Return whether a passing test has sent a request that has written, or may have."""
+        """Return whether a passing test has sent a request that has written, or may have.
+
+        A request whose SQL writes counts even if we have seen no row change, because `--races` may
+        name the wrong database.
+        """
         return bool(self.operations) or any(each.reason.may_write for each in self.skipped.values())
 
     # ------------------------------------------------------------ choosing the pairs to race

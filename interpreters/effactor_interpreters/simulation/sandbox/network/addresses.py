@@ -5,7 +5,8 @@ socket of the node that is bound to all interfaces answers there. So nodes can s
 
 All nodes and the test have one loopback interface, where such a socket answers too. Once two nodes
 have been bound to a port at the same time, that port is *shared*. On loopback, each of those nodes
-then reaches only itself, and everybody else gets an error.
+then reaches only itself, and everybody else gets an error. A port on loopback has no node
+until one binds it, so only from then on can a partition hide that port.
 """
 
 import os

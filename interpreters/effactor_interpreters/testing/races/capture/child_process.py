@@ -156,7 +156,10 @@ class ChildProcess[Given, Message]:
         except EOFError, OSError:
             raise ChildFailed(self._describe_end()) from None
         seconds = f"{self._timeout:g} s"
-        raise ChildFailed(f"a request that was sent again did not end within {seconds}")
+        raise ChildFailed(
+            f"a request that was sent again did not end within {seconds}; look for an endless "
+            "loop, or for a wait in C code"
+        )
 
     def _wait_for_message(self, tick: Callable[[], None]) -> bool:
         """Return whether a message has arrived before the timeout."""

@@ -1,5 +1,8 @@
 """`Recorder`: record a test's HTTP requests, and the database state before each request.
 
+We keep a request if it has changed a row or a key, and its method is not GET, HEAD, OPTIONS or
+TRACE. FastAPI's `BackgroundTasks` are a part of their request.
+
 Invariant: an error during recording never reaches the test. It is reported as the reason why a
 request was not raced.
 """
@@ -69,8 +72,8 @@ _NO_CHANGE: Final = "it changed no row"
 _NAME_IT: Final = "if it should have, name its Postgres or Redis in --races"
 _REDIRECT: Final = "it was redirected, and no request to the new address has changed a row"
 _TWO_IN_MEMORY: Final = "it uses two in-memory SQLite databases; give one of them a file"
-_OVERLAPPING: Final = "the test has sent another request at the same time"
-_SERVER_ERROR: Final = "it has changed rows and answered 5xx in its test"
+_OVERLAPPING: Final = "the test has sent another request at the same time; send it alone once"
+_SERVER_ERROR: Final = "it has changed rows and answered 5xx in its test; test a case that succeeds"
 _UNFLUSHED: Final = (
     "its changes are still in a Session that the test shares; let the override of the dependency "
     "call flush after its yield"

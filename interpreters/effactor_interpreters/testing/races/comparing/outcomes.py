@@ -88,6 +88,7 @@ class Response(NamedTuple):
 
 
 def _reports_error(document: object, depth: int) -> bool:
+    """Return whether one of the first *depth* levels of a JSON body says that a request failed."""
     if not isinstance(document, dict) or not depth:
         return False
     fields = cast("dict[str, object]", document)

@@ -8,6 +8,10 @@
 | only the results differ                              | `response` |
 | the state differs                                    | `data`     |
 
+A request that is refused even when it runs alone must still make its writes: two wrong passwords
+must count as two attempts. But rows that only a middleware has written, such as a log of requests,
+do not count as an effect of a refused request.
+
 Invariant: a finding never shows a string from a database, nor any value from a column whose name
 suggests a secret.
 """

@@ -3,12 +3,16 @@
 `SerialOutcomes` compares statuses and rows. This module adds what only `--races` knows: the log,
 the bodies of the responses, and which endpoint or middleware wrote each column.
 
-A service such as GraphQL logs a crash and answers 200. A logged exception counts as a crash if:
+A service such as GraphQL logs a crash and answers 200. An exception that is logged at `WARNING` or
+above counts as a crash if:
 
 * no serial run has logged it;
 * its request has answered below 400, and has not been redirected to another page;
 * no serial run has given that response, so it is neither a refusal nor a successful retry;
 * the request's writes are missing.
+
+We compare responses without their numbers, ids and long tokens. So we miss a crash whose body
+differs from that of a serial run only in a number.
 """
 
 from collections.abc import Collection, Sequence

@@ -1,7 +1,8 @@
 """`StatementOwners`: attribute each database write to the endpoint or middleware behind it.
 
 A statement belongs to the endpoint of its request, unless its stack shows a middleware. A shared
-helper, a decorator and a FastAPI dependency therefore count as a part of each endpoint.
+helper, a decorator and a FastAPI dependency therefore count as a part of each endpoint. Flask's
+request hooks, and a wrapper of its `wsgi_app`, count as middleware.
 
 After the endpoint has begun, a middleware may merely save what the endpoint has changed. So such a
 write belongs to the middleware only if that middleware was the last to read the table. If an ORM

@@ -107,13 +107,15 @@ _UNTRIED_WRITES: Final = "not every switch before a write was tried; raise --eff
 _ONLY_ONCE: Final = "if a mock or a cache in memory answers only once, let it answer twice"
 _NEVER_INTERLEAVED: Final = (
     "the statements of two requests never interleaved, as with a lock or a single thread; two "
-    "workers may still race"
+    "workers may still race, so lock in the database"
 )
 _WAITS_FOR_LOCK: Final = (
-    "one request waits for a lock in memory, which two workers would not share; they may still race"
+    "one request waits for a lock in memory, which two workers would not share; they may still "
+    "race, so lock in the database"
 )
 _SHARES_MEMORY: Final = (
-    "the requests affect each other through variables in memory, which two workers would not share"
+    "the requests affect each other through variables in memory, which two workers would not "
+    "share; keep a request's data in local variables"
 )
 _AFFECTS_FIRST: Final = "the first request would change them, or get another response"
 _NEVER_A_LIMIT: Final = (HTTPStatus.UNAUTHORIZED, HTTPStatus.NOT_FOUND)

@@ -11,7 +11,8 @@ same status can have several causes, so refusals are distinguished by the statem
 If the test has added rows in between, such as a second user, `later_rows` adds them to that state.
 
 A single seat is usually contested by two people. So a request is also raced with a copy of itself
-that has the credentials of a user who sent the same operation in another test.
+that has the credentials of a user who sent the same operation in another test. That user must
+exist in this test's rows too, and so must a token that the service looks up in its database.
 
 Most tests send only one request, so an edit would never be paired with the request whose work it
 undoes. We therefore also point one test's request at another test's row, by replacing its path
