@@ -28,7 +28,9 @@ project = "effactor"
 author = "the effactor authors"
 version = release = installed_version("effactor")
 
+sys.path.append(str(Path(__file__).with_name("_links")))
 extensions = [
+    "first_mentions",
     "myst_nb",
     "sphinx.ext.autodoc",
     "sphinx.ext.napoleon",

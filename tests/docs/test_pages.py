@@ -153,6 +153,31 @@ def test_the_documentation_can_be_read(
     assert complaints == []
 
 
+@pytest.mark.parametrize(
+    ("guide", "name", "entry"),
+    [
+        ("workflows/timeouts-and-retries", "retry", "effactor.programs.Program.retry"),
+        ("actors/ask-and-tell", "AskTimeout", "effactor.errors.AskTimeout"),
+    ],
+)
+def test_the_first_mention_of_a_name_leads_to_its_entry(
+    page: Page, site: str, guide: str, name: str, entry: str
+) -> None:
+    page.goto(f"{site}/{guide}.html")
+    page.locator(f'article a[title="{entry}"]', has_text=name).click()
+    assert page.locator("dt:target").get_attribute("id") == entry
+
+
+@pytest.mark.parametrize("colors", ["light", "dark"])
+def test_a_linked_name_looks_like_the_other_links(page: Page, site: str, colors: Any) -> None:
+    page.emulate_media(color_scheme=colors)
+    page.goto(f"{site}/workflows/timeouts-and-retries.html")
+    color = "(e) => getComputedStyle(e).color"
+    linked_name = page.locator('article p a[title^="effactor."] code').first.evaluate(color)
+    assert linked_name == page.locator("article p a:not(:has(code))").first.evaluate(color)
+    assert linked_name != page.locator("article p > code").first.evaluate(color)
+
+
 HOSTILE = '</title></style><script>alert("1")</script><img src=//example.com/x>' + "x" * 300
 
 
