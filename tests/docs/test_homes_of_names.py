@@ -47,3 +47,11 @@ def test_each_name_in_the_index_is_in_the_module_of_its_row() -> None:
         if not hasattr(importlib.import_module(module), name)
     ]
     assert wrong == []
+
+
+def test_the_index_names_each_command() -> None:
+    reference = (ROOT / "docs/api/command-line.md").read_text("utf-8")
+    index = (ROOT / "docs/api/index.md").read_text("utf-8")
+    [row] = re.findall(r"\(command-line\.md\) \|(.*)", index)
+    commands = re.findall(r"(?m)^\| `effactor ([\w-]+)", reference)
+    assert set(re.findall(r"`([\w-]+)`", row)) == set(commands)
