@@ -7,7 +7,19 @@ A *key*, such as the id of a delivery, is only compared. A store replaces an awk
 hash, so any character is fine. Its limit is higher, because keys are often built from names.
 
 We check both before we choose an engine, so that all engines refuse the same texts with the same
-error. `docs/storage/input-limits.md` lists every input.
+error. `docs/storage/input-limits.md` lists the limits that a user plans for. These further inputs
+from outside have limits too:
+
+* The name of a signal must not begin with a tab, and the name of an actor has no `/` or `#`.
+* The id in `after` of `runs` is a name.
+* The key of a topic's message has no lone surrogate that stands for no byte. If the key is an
+  integer, it has at most 1,000 digits.
+* `limit` of `runs`, `after` of `read_progress`, and the priority of a message must fit into a
+  signed integer of 64 bits. A delay or a timeout may be any finite number of seconds.
+* The aliases of a flow in YAML repeat at most 100,000 characters. For the repeated parts of other
+  values, see `effactor._internal.sizes`.
+* The dashboard answers with status 400 if a parameter in its URL is too long for a key or has NUL,
+  and with status 413 if a form has over 4 MiB.
 """
 
 import re

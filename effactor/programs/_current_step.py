@@ -22,6 +22,36 @@ def step_key() -> str:
     each `Task` that a durable step sends to an agent. Tasks of asyncio and `asyncio.to_thread`
     inherit the key until their step ends; actors and `run_in_executor` do not.
 
+    **After you restore a backup,** a run whose start is in the backup repeats its lost steps with
+    the same keys. The attempts of a `retry`, the waits for a permit, and the speed of the parts of
+    a stream change no key, unless the run began with format 6. A key stands for a position in the
+    run. So if the restored run gets another signal, reply or timeout, or gets the items of a queue
+    or of a `merge` in another order, its new steps reuse the keys of its lost steps.
+
+    A round gets its keys from the oldest waiting signal, before it reads one. If signals of several
+    names wait, and a restored round reads another signal first, it reuses the keys of the lost
+    round.
+
+    After `free_cron`, keys and UUIDs also depend on the due time. So a restored schedule that skips
+    its missed times gets new keys for its next times. The due time counts in the branch that has
+    waited, in the code that gets the result of that branch from `gather`, `race` or `join`, and
+    after `Again`. It does not count in a branch that reads the time from a queue, or from a
+    concurrent part of a stream.
+
+    **Persistent actors after a restore.** A stored timer, an undelivered tell and the message of a
+    step keep their ids. So do the tells, timers and runs that a persistent actor causes while it
+    handles such a message, and so on for the messages that follow from those. An actor's first tell
+    to a receiver has the same id as before, even if the actor tells something else. That also holds
+    if one step sends its key as a message's id again, after `delete_state` has erased the first
+    reply. Each tick of a periodic timer has an id that follows from its due time. So the tick in
+    the backup comes again, the other lost ticks are skipped, and later ticks have new ids.
+
+    A handler that asks another actor passes these stable ids on only if the id of its ask contains
+    the handler's own `step_key()`. They are not passed on through a broker, a Redis mailbox or a
+    step on Temporal. An actor on a host does not pass them on with an ask, or with a `free_start`
+    that has no id. Any other message causes work with new ids, and so does a message whose id
+    counts as new after `prune` or `delete_state`.
+
     Returns:
         The key. Outside of a durable run it is random; in a simulation it comes from the seed. In
         the handler of a message without an id, each call returns a new key, so keep the result.

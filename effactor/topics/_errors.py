@@ -9,6 +9,15 @@ from effactor._internal.quoting import outlined, quoted
 class Unencodable(EffactorError, TypeError):
     """A message cannot be sent to another process, because it cannot be encoded.
 
+    JSON cannot refer to a part, so effactor writes a list or a text once for each place in which it
+    occurs. Such repetitions may add at most 16 MiB to a value. This limit holds for a message to
+    Postgres, Kafka or Redis, besides the limit of the server, and for the value of a table.
+
+    The same limit holds for a value that effactor compares with an earlier one: a message with an
+    id for a persistent actor or an inbox, and a call that `free_start` or `system.runs` gives an
+    id. If such a value is stored too, it may have 1 MiB in all. A durable run gets stuck if the
+    arguments of a step, or of a concurrent program such as a branch of `gather`, exceed the limit.
+
     Attributes:
         message: The message.
         reason: Which part of the message cannot be encoded, and why.

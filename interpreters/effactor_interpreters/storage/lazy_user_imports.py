@@ -1,7 +1,8 @@
 """Loads what the user's modules import with `lazy`, because stored names are only looked up.
 
 We load all of it before we read any value, so stored data does not choose what is imported. The
-lazy imports of libraries stay as they are, like the imports inside their functions.
+lazy imports of libraries stay as they are, like the imports inside their functions. Our checks of a
+workflow or a handler also load the lazy imports that it mentions.
 
 Rejected: loading the module that a stored name asks for, if some `lazy` statement mentions it. A
 forged name would then choose, and the class may lie in a module that the lazy one imports.

@@ -12,6 +12,12 @@ A store knows its service in two ways:
 * By its code. `effactor_owners` has the top packages of the service's persistent classes, and the
   package that defines each persistent name. A process that has imported that code is that service.
 
+So a process without `service=` is refused if it brings classes of its own under the service's
+persistent names, except for subclasses, or if it has only persistent classes of other packages.
+A user who moves a class to another top package passes `renames=`, or the `service=` that the error
+names. The error comes when the system or a `Durable` is entered, or else when the first actor of a
+class starts.
+
 Version 0.1 saved no owners. Each of its states goes to the first process that has the state's
 class, unless its timers name a class of another package. If the store has the name of a service,
 only that service becomes the owner. But until that service starts, any process with such a class

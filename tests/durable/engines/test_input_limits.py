@@ -1,5 +1,6 @@
-"""Each input from outside has the limit that docs/storage/input-limits.md lists.
+"""Each input from outside has its limit.
 
+docs/storage/input-limits.md and effactor/_internal/input_limits.py list these limits.
 The dashboard's inputs are in tests/durable/pages/test_security.py, and the command's in
 tests/cli/test_hostile_arguments.py.
 """

@@ -3,6 +3,7 @@
 As in libpq, an option comes from the URL, or else from its service, or else from the environment.
 See `conninfo_add_defaults` and `parseServiceInfo` in
 https://github.com/postgres/postgres/blob/REL_18_STABLE/src/interfaces/libpq/fe-connect.c
+We look for a service in `PGSERVICEFILE` or `~/.pg_service.conf`, and then in `PGSYSCONFDIR`.
 
 Rejected: handing the URL to asyncpg. It prefers the part before the `?` to an option, takes an
 empty path for a name, and ignores `PGSERVICE` and a missing service. So it reaches other databases.
@@ -27,7 +28,8 @@ DEFAULT_PORT: Final = "5432"
 class Host(NamedTuple):
     """A server's name, its address, or the folder of its Unix socket; and its port.
 
-    Without a name, asyncpg tries the usual folders of sockets, and then localhost.
+    Without a name, asyncpg tries the usual folders of sockets, and then localhost. In contrast,
+    libpq tries only one folder.
     """
 
     name: str

@@ -6,6 +6,10 @@ https://www.postgresql.org/docs/18/libpq-envars.html
 
 asyncpg knows only some of them, and would send the others to the server as settings. An option that
 protects the connection is never dropped: if asyncpg lacks it, we refuse it.
+
+The same rules hold for an option in the URL, in a service, in its environment variable, and in
+Django's `OPTIONS`. `sslrootcert=system` verifies the server with OpenSSL's file of authorities, and
+`sslnegotiation=direct` needs asyncpg 0.32.
 """
 
 import re
