@@ -2,6 +2,7 @@
 
 * `arguments`: checks of counts, durations and types; "did you mean"; the error for a missing extra
 * `predicates`: refuses an awaitable as the answer of a user's predicate
+* `durable_advice`: the part of an error that only a process with a `Durable` gets
 * `input_limits`: the limits of names and keys that come from outside
 * `sizes`: finds out that a value is too large, without encoding it
 * `quoting`: how a value is shortened and redacted in errors, logs and reports; passwords in URLs

@@ -2,9 +2,13 @@
 
 from inspect import isawaitable, iscoroutine
 
+from effactor._internal.durable_advice import for_durable_runs
 
-def holds(where: str, answer: object, advice: str) -> bool:
+
+def holds(where: str, answer: object, advice: str, durable_advice: str = "") -> bool:
     """Return the truth of *answer*, which the predicate of *where* has returned.
+
+    The error ends with *advice*, and in a process with a `Durable` also with *durable_advice*.
 
     Raises:
         TypeError: If it is awaitable, as the result of `lambda user: is_allowed(user)` is for an
@@ -19,4 +23,5 @@ def holds(where: str, answer: object, advice: str) -> bool:
     raise TypeError(
         f"{where}: the function must return True or False, but returned a "
         f"{type(answer).__name__}, which has no result before it is awaited or run; {advice}"
+        f"{for_durable_runs(durable_advice)}"
     )

@@ -39,6 +39,7 @@ from typing import (
     overload,
 )
 
+from effactor._internal.durable_advice import for_durable_runs
 from effactor._internal.lazy_annotations import signature
 from effactor._internal.quoting import quoted
 from effactor._internal.reader.decorators import supplied_arguments
@@ -98,7 +99,8 @@ class MethodMessage(MessageTo[S_contra], Message[R, E]):
         raise TypeError(
             f"{message} is a message, not its reply, so it has no truth value: send it, as in "
             f'"if (yield from free_ask(ref, {message})):" or "if await ref.ask({message}):"; to '
-            f'see whether a variable holds a message, write "is not None"; {UNFINISHED_RUNS}'
+            'see whether a variable holds a message, write "is not None"'
+            f"{for_durable_runs(UNFINISHED_RUNS)}"
         )
 
     @classmethod

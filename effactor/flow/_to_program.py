@@ -24,6 +24,7 @@ from typing import Any, Final, NamedTuple, TypeGuard
 
 import effactor.flow._flow as nodes
 import effactor.programs._parallel as parallel
+from effactor._internal.durable_advice import for_durable_runs
 from effactor._internal.quoting import outlined
 from effactor._steps.scopes import PROGRAM_BODY, current_scope
 from effactor.actors._ask_tell_stop import AskEphemeral
@@ -350,7 +351,7 @@ class FlowContext(NamedTuple):
         error = TypeError(
             f"zip: a tuple must be a pair, with one item for each flow, but its length is "
             f"{len(given)}; to give both flows the whole tuple, write broadcast(a, b) in place of "
-            "a.zip(b), with which an unfinished durable run continues"
+            f"a.zip(b){for_durable_runs('an unfinished durable run then continues')}"
         )
         # As an undeclared failure, it lets a durable run wait for that repair.
         return Fail(mark_undeclared(error))

@@ -27,6 +27,7 @@ from os.path import basename
 from types import CodeType, FunctionType, ModuleType, SimpleNamespace
 from typing import Any, Final, final, get_origin, get_type_hints
 
+from effactor._internal.durable_advice import for_durable_runs
 from effactor._internal.lazy_annotations import annotations_of
 from effactor._internal.module_names import is_effactor_module
 from effactor._internal.quoting import class_of
@@ -101,7 +102,7 @@ def refuse_forgotten_steps(definition: object, owner: type | None = None) -> Non
 
 def _refuse_first_mistake(body: _Body, code: CodeType) -> None:
     # Only a do-block can be the code of a durable run.
-    upgrade = f"; {UNFINISHED_RUNS}" if code.co_flags & CO_GENERATOR else ""
+    upgrade = for_durable_runs(UNFINISHED_RUNS) if code.co_flags & CO_GENERATOR else ""
     if programs := body.unrun_programs():
         line = programs[0].lineno
         raise unrun_program(code.co_name, code.co_filename, line, advice_for(code) + upgrade)

@@ -36,6 +36,7 @@ from types import AsyncGeneratorType, FunctionType, GeneratorType
 from typing import Any, Final, cast, final
 from weakref import WeakKeyDictionary
 
+from effactor._internal.durable_advice import for_durable_runs
 from effactor.programs._structure import function_behind
 
 _METHODS_OF_GENERATORS: Final = frozenset({"send", "throw", "close", "asend", "athrow", "aclose"})
@@ -143,11 +144,13 @@ class IteratorUse:
 
 
 def _used_error(reader: str, iterator: object) -> RuntimeError:
+    upgrade = for_durable_runs(
+        "if unfinished durable runs have passed this point, put that change behind free_patched"
+    )
     return RuntimeError(
         f"{reader} is run again with an iterator that it has already used "
         f"({type(iterator).__name__}), so it would miss items; pass a list, or create the "
-        "iterator inside a function with @program, so that each run has its own; if "
-        "unfinished durable runs have passed this point, put that change behind free_patched"
+        f"iterator inside a function with @program, so that each run has its own{upgrade}"
     )
 
 

@@ -433,11 +433,11 @@ class While(Combined):
 
     @override
     def _decide(self, state: Any, given: object, elapsed: float, chance: float) -> Decision | None:
-        advice = (
-            "get the answer inside the program that is repeated; unfinished durable runs have "
-            "taken it for true, so put that change behind free_patched"
+        advice = "get the answer inside the program that is repeated"
+        durable_advice = (
+            "unfinished durable runs have taken it for true, so put that change behind free_patched"
         )
-        if not holds("while_", self.predicate(given), advice):
+        if not holds("while_", self.predicate(given), advice, durable_advice):
             return None
         return self.parts[0]._decide(state, given, elapsed, chance)
 

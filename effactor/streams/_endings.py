@@ -63,11 +63,14 @@ class _Cutoff:
         return self._source.taken() if self._rest is None else self._acknowledge_earlier
 
 
-AWAIT_FIRST: Final = (
-    "get the answer in an earlier traverse, which returns it with the item; unfinished durable "
-    "runs have kept every item, so put that change behind free_patched"
-)
-"""The advice for a predicate of a stream that returns an awaitable."""
+def is_kept(where: str, answer: object) -> bool:
+    """Return the truth of what the predicate of a stream has returned, and refuse an awaitable."""
+    return holds(
+        where,
+        answer,
+        "get the answer in an earlier traverse, which returns it with the item",
+        "unfinished durable runs have kept every item, so put that change behind free_patched",
+    )
 
 
 def take_items_while(run: Running, keeps: Callable[[Any], object]) -> Running:
@@ -76,7 +79,7 @@ def take_items_while(run: Running, keeps: Callable[[Any], object]) -> Running:
 
     def wanted(items: Chunk) -> Chunk:
         for item in items:
-            if not holds("take_while", keeps(item), AWAIT_FIRST):
+            if not is_kept("take_while", keeps(item)):
                 cutoff.cut(end_stream(run))
                 return
             yield item

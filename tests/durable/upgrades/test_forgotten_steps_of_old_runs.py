@@ -1,6 +1,7 @@
 """A run whose code had a mistake that is refused today has a way to finish."""
 
 from collections.abc import Iterator
+from pathlib import Path
 from typing import Any
 from unittest import mock
 
@@ -10,6 +11,7 @@ from provoked import without_source_check
 
 from effactor import (
     Actor,
+    ActorSystem,
     Do,
     Program,
     actormethod,
@@ -21,6 +23,7 @@ from effactor import (
     recurs,
 )
 from effactor.actors._methods import MethodMessage
+from effactor.durable import Durable
 from effactor.errors import RunStuck
 from effactor.programs import free_patched
 from effactor.programs._used_iterators import IteratorUse
@@ -47,7 +50,8 @@ def patched(charges: list[int]) -> Do[str]:
     return "paid"
 
 
-def test_the_refusal_says_how_an_unfinished_run_finishes() -> None:
+def test_the_refusal_says_how_an_unfinished_run_finishes(tmp_path: Path) -> None:
+    Durable(ActorSystem(), tmp_path / "runs.db", [])
     with pytest.raises(TypeError, match="put the new step behind free_patched"):
         with_forgotten_step([])
 
@@ -165,7 +169,7 @@ async def test_a_run_whose_filter_has_kept_every_item_finishes() -> None:
         is_new = yield from free_patched("filter")
         return (yield from mail(lambda _: not is_new))
 
-    with mock.patch("effactor.streams._stream.holds", return_value=True):
+    with mock.patch("effactor.streams._stream.is_kept", return_value=True):
         assert await life(mail(lambda _: Pending()), 90) == SUSPENDED
     with pytest.raises(RunStuck, match="behind free_patched"):
         await life(mail(lambda _: Pending()))
