@@ -77,10 +77,16 @@ class Terminal:
     Attributes:
         write_line: Shows a line at once, even if the output of tests is captured.
         no_failures: The exceptions that end a search but are no failure, such as that of a skip.
+        quiet_steps: An analysis shows no progress before its reruns have about this many steps.
     """
 
     write_line: Callable[[str], object] = _print_to_stderr
     no_failures: tuple[type[BaseException], ...] = ()
+    quiet_steps: int = 0
+
+
+_TERMINAL_OF_SCRIPTS: Final = Terminal(quiet_steps=2_000)
+"""A script that finds a small race prints the same on a slow machine as on a fast one."""
 
 
 @dataclass(slots=True)
@@ -134,7 +140,7 @@ def without_complaints() -> Generator[None]:
 def current_terminal() -> Terminal:
     """Return the terminal of the running test, or else stderr."""
     remarks = _remarks.get()
-    return Terminal() if remarks is None else remarks.terminal
+    return _TERMINAL_OF_SCRIPTS if remarks is None else remarks.terminal
 
 
 def report_warnings(warnings: Iterable[str], refuted: Iterable[str] = ()) -> None:

@@ -1,6 +1,7 @@
 """`make demo` tells its story from the files of the tour, which begins with those of the README."""
 
 import re
+import shutil
 import subprocess
 import sys
 from doctest import ELLIPSIS, NORMALIZE_WHITESPACE, OutputChecker
@@ -29,6 +30,14 @@ crash sweep with ... runs (seed 0): no failure
 ...debited twice...
 """
 
+ON_A_SLOW_MACHINE: Final = """
+import itertools
+from effactor_interpreters.simulation.exploration import announcing
+
+announcing.perf_counter = itertools.count(0, 60).__next__  # each rerun takes a minute
+import try_shop
+"""
+
 
 def test_the_tour_has_the_files_of_the_readme() -> None:
     readme = (ROOT / "README.md").read_text("utf-8")
@@ -36,6 +45,18 @@ def test_the_tour_has_the_files_of_the_readme() -> None:
     assert [name for _, name in shown] == ["shop.py", "try_shop.py"]
     for code, name in shown:
         assert (TOUR / name).read_text("utf-8") == code
+
+
+@pytest.mark.process
+def test_the_readme_shows_all_that_its_example_prints_on_a_slow_machine(tmp_path: Path) -> None:
+    for name in ("shop.py", "try_shop.py"):
+        shutil.copy(TOUR / name, tmp_path)
+    command = [sys.executable, "-Xutf8", "-c", ON_A_SLOW_MACHINE]
+    printed = subprocess.check_output(
+        command, cwd=tmp_path, stderr=subprocess.STDOUT, encoding="utf-8"
+    )
+    readme = (ROOT / "README.md").read_text("utf-8")
+    assert [printed] == re.findall(r"(?ms)^```output\n(.*?)^```$", readme)
 
 
 @pytest.mark.process

@@ -3,6 +3,7 @@
 import asyncio
 import re
 from contextlib import nullcontext, suppress
+from contextvars import Context
 from itertools import count
 from typing import TYPE_CHECKING
 
@@ -47,6 +48,35 @@ def test_only_a_slow_analysis_shows_the_error_and_its_progress(
     assert progress[0].endswith("after 2 reruns in 1 s")
     assert len(progress) > 1
     assert all(re.search(r"still analyzing, after \d+ reruns in \d+ s$", x) for x in progress)
+
+
+def test_the_notice_has_only_the_first_line_of_the_error(monkeypatch: pytest.MonkeyPatch) -> None:
+    async def scenario() -> None:
+        raise LookupError("sold twice\nto Ada and Bob")
+
+    monkeypatch.setattr(announcing, "perf_counter", count().__next__)
+    written: list[str] = []
+    with collect_remarks() as remarks:
+        remarks.terminal = Terminal(written.append)
+        assert not explore(scenario).ok
+    assert written[0].splitlines()[0].endswith("fails with LookupError: sold twice")
+
+
+@pytest.mark.parametrize(("sleeps", "is_announced"), [(0, False), (1000, True)])
+def test_a_script_is_told_only_of_an_analysis_with_many_steps(
+    monkeypatch: pytest.MonkeyPatch,
+    capsys: pytest.CaptureFixture[str],
+    sleeps: int,
+    is_announced: bool,
+) -> None:
+    async def scenario() -> None:
+        for _ in range(sleeps):
+            await asyncio.sleep(1)
+        raise LookupError("sold twice")
+
+    monkeypatch.setattr(announcing, "perf_counter", count(0, 60).__next__)
+    assert not Context().run(explore, scenario).ok  # the new context knows of no test
+    assert ("fails with LookupError" in capsys.readouterr().err) == is_announced
 
 
 def test_an_interrupted_analysis_leaves_a_token() -> None:

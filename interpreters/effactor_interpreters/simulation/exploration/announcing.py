@@ -3,6 +3,9 @@
 Shrinking a failure and finding its cause can take a hundred times as long as the search. Without
 these lines that looks like a hang.
 
+Outside of pytest, the lines would mix with the output of the user's own script. So there the
+analysis must also have many steps, which does not depend on the machine: see `Terminal`.
+
 Shrinking changes the token. So the token of the original run is printed only after Ctrl-C, when no
 report will follow.
 
@@ -16,7 +19,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from effactor._internal.context_managers import contextmanager
 from effactor._internal.output_encoding import encodable
-from effactor._internal.quoting import error_text
+from effactor._internal.quoting import one_line, text_for_report
 from effactor_interpreters.current_test import Terminal, current_terminal
 from effactor_interpreters.simulation.choices.conditions import plural
 from effactor_interpreters.simulation.exploration.interruption import SearchInterrupted
@@ -48,7 +51,7 @@ class AnalysisLines:
         self._name = scenario_name(scenario)
         self._is_failure = not isinstance(failing.error, self.terminal.no_failures)
         self._failing = failing
-        self._notice = f"{schedule} fails with {error_text(failing.error, _ERROR_WIDTH)}"
+        self._notice = f"{schedule} fails with {_first_line_of(failing.error)}"
         self._is_announced = False
         self._began = perf_counter()
         self._next_line = QUIET_PERIOD
@@ -56,6 +59,8 @@ class AnalysisLines:
 
     def on_rerun(self) -> None:
         self._reruns += 1
+        if self._reruns * self._failing.steps < self.terminal.quiet_steps:
+            return
         seconds = perf_counter() - self._began
         if seconds >= self._next_line:
             self._next_line = seconds + PROGRESS_INTERVAL
@@ -73,6 +78,12 @@ class AnalysisLines:
         lines = [line] if self._is_announced else [self._notice, line]
         self._is_announced = True
         self.terminal.write_line(encodable("\n".join(f"{self._name}: {each}" for each in lines)))
+
+
+def _first_line_of(error: BaseException) -> str:
+    name = type(error).__name__
+    message = text_for_report(error).strip().partition("\n")[0]
+    return one_line(f"{name}: {message}" if message else name, _ERROR_WIDTH)
 
 
 @contextmanager
