@@ -19,6 +19,36 @@ Out_contra = TypeVar("Out_contra", contravariant=True)
 class Task(TaskMessage, Generic[In_co]):  # noqa: UP046
     """A task for an agent: `await ref.ask(Task("a long text"))`.
 
+    A task that a durable step sends is a *subtask*, and keeps its keys and checkpoints when the
+    step is repeated. effactor recognizes it by its receiver, its input, and the number of equal
+    subtasks before it. Its id and the arguments of the agent's constructor do not count.
+
+    **Agents that differ only in their constructors' arguments.** If a repeated step asks such
+    agents with equal inputs in another order, the run is stuck. effactor does not check that order
+    for tells. The run is also stuck if one attempt sends equal inputs through two factories that
+    differ only inside a lambda, or inside an object that is no dataclass or model. Partials of
+    equal objects count as one factory.
+
+    **Retries.** Give each subtask its own `retry`, or use the agent's `retries`. A `retry` raises
+    `TypeError` if it is around several subtasks, around `free_ask_stream`, or around a checkpoint
+    that sends a subtask. Publishing a subtask to a topic raises `TypeError` too.
+
+    **Subtasks that store no checkpoints.** In the following cases, a repeated `PydanticAgent` would
+    ask its model again, and the model might choose other payments. So `step_key()` raises
+    `RuntimeError` in its tools, and only tools that need no key work.
+
+    - The subtask is sent with `tell`, or on the event loop of another thread. Outside of tools, its
+      key stays the same. It writes to the run's progress log until the step ends.
+    - The subtask runs on a host, or comes from a host. Outside of tools, its key stays the same. It
+      writes to the progress log.
+    - The subtask goes to a mailbox on Redis. Outside of tools, its key stays the same. It does not
+      write to the progress log.
+    - The subtask comes from the `on_started` of an actor that the step spawns, or from a handler
+      that the step has reached with a message that is no task and has no id. `step_key()` raises
+      `RuntimeError` outside of tools too, and the subtask does not write to the progress log.
+
+    An actor's timers and its other hooks are no part of a run, so their keys are random.
+
     Attributes:
         input: The argument of `execute`.
         id: The id in events and in the result; None for a number from the agent's system, or in a

@@ -39,6 +39,24 @@ class PydanticAgent[In = str, Out = str](AgentActor[In, Out]):
     continues at the call that was in flight, and `step_key()` gives each tool call its own key.
     The durable run becomes stuck if the repeated task skips a tool call that had already begun, or
     if the installed pydantic-ai lacks features that durable runs need.
+
+    **In a repeated task,** an output function and a tool with `durable=False` run again, with the
+    same key. Validators, hooks and pydantic-ai's handler of deferred tool calls run again too, so
+    put their effects and decisions into a `checkpoint`. The `event_stream_handler=` of `run` gets
+    the events of tool calls again, but not the tokens of saved responses. `ctx.run_id` and
+    `ctx.conversation_id` stay the same. The `timeout=` of `run` keeps counting after a crash, and
+    includes the downtime. After an exception of `run`, that timeout begins again.
+
+    **Usage in a durable run.** `result.usage`, your own `usage=` and `usage_limits=` count each
+    complete response once. They do not count a response that was cut off, although the provider may
+    bill it. An agent inside a tool is counted if it runs with `usage=ctx.usage`. Give a subtask
+    that counter through its constructor, as in `partial(Researcher, deps=ctx.usage)`, and not in
+    its input. After a crash, a new counter lacks the responses of earlier steps, of your own
+    skipped checkpoints, and of a plain pydantic-ai agent whose tool call did not finish. You pay
+    for the requests of that plain agent again.
+
+    In the messages of a durable run, a tool's result and its metadata are plain JSON data, even in
+    the first attempt.
     """
 
     agent: pydantic_agent.AbstractAgent[Any, Out]

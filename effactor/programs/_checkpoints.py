@@ -67,6 +67,9 @@ async def checkpoint(name: str, function: Callable[..., Any], /, *args: Any, **k
     function may change in a deployment, but with another name or other arguments it is another
     call. A repeated step makes no new call until it has reached its stored checkpoints of that
     name. If it does not reach them, the run is stuck before the call, until you `resume` it.
+    effactor first waits a short time for the step's other tasks, which may still reach them. A call
+    does not count as new if it had failed, was cancelled or was still running when a later
+    checkpoint was stored. Such a call is repeated with its key.
 
     Checkpoints may be nested, and may run concurrently. If the step has returned, and a `retry`
     repeats it because the workflow has rejected its result, its checkpoints run again, with the
@@ -90,6 +93,8 @@ async def checkpoint(name: str, function: Callable[..., Any], /, *args: Any, **k
             fingerprint, such as a lambda.
         RuntimeError: In the body of a durable workflow, and in a handler on a host that a durable
             run has asked. The function is not called.
+        CancelledError: If the step has ended or moved to another process, even in a `finally`
+            block. To undo the effect of a checkpoint, use a step of the workflow.
     """
     check_type("checkpoint", "name", name, str, "a string")
     check_callable("checkpoint", "function", function, "a function, not the result of its call")

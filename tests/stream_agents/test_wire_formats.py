@@ -1,7 +1,7 @@
 """Generated keys and values arrive as with real faust-streaming, or are refused with advice.
 
-The oracle is what Faust does with the same sample. Each exception to it names a row of the table
-on the migration page, and the rows of that table are samples too.
+The oracle is what Faust does with the same sample. Each exception to it names one of `ROWS`, which
+are samples too. They show the differences that the docstring of `App.topic` lists.
 """
 
 import asyncio
@@ -33,7 +33,6 @@ from effactor.topics import Broker
 
 pytestmark = pytest.mark.campaign
 
-ROOT: Final = Path(__file__).parents[2]
 REFUSED: Final = "refused"
 UNTYPED: Final = ("value_type=None", "value_type='json'")
 CLASS_NAME: Final = re.compile(rb',"__faust":\{"ns":"[\w.]+"\}')
@@ -41,6 +40,12 @@ JSON_STRING: Final = re.compile(r'"([^"\\\x00-\x1f]|\\["\\/bfnrt]|\\u[0-9a-fA-F]
 
 
 class Row(NamedTuple):
+    """An example of an intended difference from Faust, as source text.
+
+    `where` is "written" for the bytes of the record, "read" for what an agent gets from a record
+    that Faust has written, and "round trip" for what an agent gets from its own library.
+    """
+
     difference: str
     topic: str
     sent: str
@@ -49,17 +54,20 @@ class Row(NamedTuple):
     effactor: str
 
 
-def read_table() -> list[Row]:
-    page = (ROOT / "docs/migrate/faust.md").read_text(encoding="utf-8")
-    section = page.split("\n## Formats on the wire\n")[1].split("\n## ")[0]
-    lines = [line for line in section.splitlines() if line.startswith("| ")]
-    return [
-        Row(*(cell.strip().replace("`", "") for cell in line.split("|")[1:-1]))
-        for line in lines[1:]
-    ]
-
-
-ROWS: Final = read_table()
+ROWS: Final = [
+    Row('Text is not JSON.', 'value_type=str', 'value="hi"', 'written', 'b\'"hi"\'', "b'hi'"),
+    Row('Text is not JSON.', 'value_type=str', 'value="hi"', 'read', "'hi'", REFUSED),
+    Row('Bytes are not JSON.', 'value_type=bytes', 'value=b\'"hi"\'', 'read', "b'hi'", 'b\'"hi"\''),
+    Row('An untyped key is text.', 'key_type=None', 'key="ann"', 'read', "b'ann'", "'ann'"),
+    Row('None is a tombstone.', 'value_type=None', 'value=None', 'written', "b'null'", 'None'),
+    Row('The JSON names no class.', 'key_type=Seat', 'key=Seat(7)', 'written', 'b\'{"row":7,"__faust":{"ns":"shop.Seat"}}\'', 'b\'{"row":7}\''),
+    Row('You get the declared type.', 'value_type=Show', 'value=Show(date(2030, 1, 2))', 'read', "Show(day='2030-01-02')", 'Show(day=date(2030, 1, 2))'),
+    Row('You get the type that you sent.', 'value_type=None', 'value=(1, 2)', 'round trip', '[1, 2]', '(1, 2)'),
+    Row('Unknown fields are dropped.', 'value_type=Seat', 'value={"row": 7, "vip": 1}', 'read', 'Seat(row=7, vip=1)', 'Seat(row=7)'),
+    Row('A field of bytes is Base64.', 'value_type=Photo', 'value=Photo(b"hi")', 'written', 'b\'{"data":"b\\\'hi\\\'","__faust":{"ns":"shop.Photo"}}\'', 'b\'{"data":"aGk="}\''),
+    Row('A Decimal keeps the digits.', 'value_type=Decimal', 'value=2.0', 'read', "Decimal('2')", "Decimal('2.0')"),
+    Row('Infinity and NaN are kept.', 'value_type=float', 'value=inf', 'written', "b'null'", 'b\'"Infinity"\''),
+]
 
 
 @dataclass
@@ -160,7 +168,7 @@ def check_advice(sample: Sample, error: str) -> None:
 
 @pytest.fixture(scope="module")
 def outcomes(kafka_server: KafkaAddress, tmp_path_factory: pytest.TempPathFactory) -> list[Outcome]:
-    """The outcomes of the table's rows, and then those of the generated samples."""
+    """The outcomes of `ROWS`, and then those of the generated samples."""
     samples = [Sample(row.topic, row.sent) for row in ROWS]
     samples += dict.fromkeys(generate(SEED, 2 + scaled(1)))
     memory = Exchange(MemoryBroker(), samples)
@@ -313,7 +321,7 @@ def test_the_broker_in_memory_does_what_kafka_does(outcomes: list[Outcome]) -> N
 
 
 @pytest.mark.parametrize("row", ROWS, ids=lambda row: f"{row.topic}-{row.where}")
-def test_the_table_of_differences_is_true(outcomes: list[Outcome], row: Row) -> None:
+def test_each_intended_difference_from_faust_is_as_stated(outcomes: list[Outcome], row: Row) -> None:
     outcome = outcomes[ROWS.index(row)]
     with_faust, with_effactor = {
         "written": (outcome.faust_wrote, outcome.written),

@@ -167,6 +167,22 @@ class App:
     ) -> AppTopic[Any]:
         """Define a topic, or several topics that are read together.
 
+        Its records differ from those of Faust in these ways:
+
+        - A value of the type `str` or `bytes` is written and read as it is, and not as JSON. With
+          `value_type=str`, a text that is also a string in JSON, with its quotes, is refused. Use
+          "json" if the quotes are JSON's, and "text" if they belong to the text.
+        - A key without a type is read as text, and not as bytes.
+        - The value None is written as a tombstone, and not as JSON's null.
+        - The JSON of a model does not name its class.
+        - An agent gets the declared type, such as a date where Faust leaves a string. Unknown
+          fields are dropped.
+        - A value that effactor has sent to a topic without a type keeps its type. For example, a
+          tuple does not become a list.
+        - A field of bytes is written as Base64.
+        - A `Decimal` keeps the digits of the JSON, so 2.0 does not become 2.
+        - Infinity and NaN are written as strings, such as "Infinity", and not as null.
+
         Args:
             names: Names of the topics. Messages are sent to the first one.
             value_type: The type of the values: a model, such as a `Record`, a `Codec`, or "json",

@@ -37,9 +37,10 @@ class RedisMailbox(Mailbox):
 
     Any process can send to it with `ActorRef.at("redis://localhost/orders")`, also while no actor
     runs. When `tell` has returned, the message is handled at least once, or becomes a dead letter.
-    An ask ends with its reply, the handler's error, or `AskLost` after its timeout; without a
-    timeout, that is after 30 seconds. A stored ask is handled even if its sender has left. If it
-    then fails, it becomes a dead letter.
+    An ask ends with its reply, the handler's error, or `AskLost` after its timeout. If the ask has
+    no timeout, or `math.inf`, its timeout is 30 seconds. A stored ask is handled even if its sender
+    has left. If it then fails, it becomes a dead letter. If a sender crashes just when the handler
+    fails, its ask can become a dead letter although the sender has got the error.
 
     Several actors with the same mailbox share its messages. With one actor, they keep their order.
     An actor that stops leaves the waiting messages in Redis, also in a graceful stop. It cannot

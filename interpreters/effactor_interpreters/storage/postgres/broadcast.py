@@ -7,6 +7,7 @@ Invariants:
 * A text arrives whole or not at all. A long text is cut into pieces, which one transaction sends.
   Postgres delivers the notifications of a transaction together, and in order.
 * Any role can send pieces, so we keep only those that can be part of a text of `MAX_TEXT`.
+  So a process holds at most 16 MiB of incomplete messages.
 * We never send a text twice. We ping before we send, so a connection that has ended while it was
   idle costs the sender no error.
 * A text whose `send` has failed does not arrive after a later text. Its statement may still be on
