@@ -43,11 +43,11 @@ class PydanticAgent[In = str, Out = str](AgentActor[In, Out]):
     **In a repeated task,** an output function and a tool with `durable=False` run again, with the
     same key. Validators, hooks and pydantic-ai's handler of deferred tool calls run again too, so
     put their effects and decisions into a `checkpoint`. The `event_stream_handler=` of `run` gets
-    the events of tool calls again, but not the tokens of saved responses. `ctx.run_id` and
-    `ctx.conversation_id` stay the same. The `timeout=` of `run` keeps counting after a crash, and
-    includes the downtime. After an exception of `run`, that timeout begins again.
+    the events of tool calls again, but not the tokens of saved responses. The ids of the run and of
+    the conversation in a tool's context stay the same. The `timeout=` of `run` keeps counting after
+    a crash, and includes the downtime. After an exception of `run`, that timeout begins again.
 
-    **Usage in a durable run.** `result.usage`, your own `usage=` and `usage_limits=` count each
+    **Usage in a durable run.** The result's usage, your own `usage=` and usage limits count each
     complete response once. They do not count a response that was cut off, although the provider may
     bill it. An agent inside a tool is counted if it runs with `usage=ctx.usage`. Give a subtask
     that counter through its constructor, as in `partial(Researcher, deps=ctx.usage)`, and not in

@@ -55,18 +55,67 @@ class Row(NamedTuple):
 
 
 ROWS: Final = [
-    Row('Text is not JSON.', 'value_type=str', 'value="hi"', 'written', 'b\'"hi"\'', "b'hi'"),
-    Row('Text is not JSON.', 'value_type=str', 'value="hi"', 'read', "'hi'", REFUSED),
-    Row('Bytes are not JSON.', 'value_type=bytes', 'value=b\'"hi"\'', 'read', "b'hi'", 'b\'"hi"\''),
-    Row('An untyped key is text.', 'key_type=None', 'key="ann"', 'read', "b'ann'", "'ann'"),
-    Row('None is a tombstone.', 'value_type=None', 'value=None', 'written', "b'null'", 'None'),
-    Row('The JSON names no class.', 'key_type=Seat', 'key=Seat(7)', 'written', 'b\'{"row":7,"__faust":{"ns":"shop.Seat"}}\'', 'b\'{"row":7}\''),
-    Row('You get the declared type.', 'value_type=Show', 'value=Show(date(2030, 1, 2))', 'read', "Show(day='2030-01-02')", 'Show(day=date(2030, 1, 2))'),
-    Row('You get the type that you sent.', 'value_type=None', 'value=(1, 2)', 'round trip', '[1, 2]', '(1, 2)'),
-    Row('Unknown fields are dropped.', 'value_type=Seat', 'value={"row": 7, "vip": 1}', 'read', 'Seat(row=7, vip=1)', 'Seat(row=7)'),
-    Row('A field of bytes is Base64.', 'value_type=Photo', 'value=Photo(b"hi")', 'written', 'b\'{"data":"b\\\'hi\\\'","__faust":{"ns":"shop.Photo"}}\'', 'b\'{"data":"aGk="}\''),
-    Row('A Decimal keeps the digits.', 'value_type=Decimal', 'value=2.0', 'read', "Decimal('2')", "Decimal('2.0')"),
-    Row('Infinity and NaN are kept.', 'value_type=float', 'value=inf', 'written', "b'null'", 'b\'"Infinity"\''),
+    Row("Text is not JSON.", "value_type=str", 'value="hi"', "written", "b'\"hi\"'", "b'hi'"),
+    Row("Text is not JSON.", "value_type=str", 'value="hi"', "read", "'hi'", REFUSED),
+    Row("Bytes are not JSON.", "value_type=bytes", "value=b'\"hi\"'", "read", "b'hi'", "b'\"hi\"'"),
+    Row("An untyped key is text.", "key_type=None", 'key="ann"', "read", "b'ann'", "'ann'"),
+    Row("None is a tombstone.", "value_type=None", "value=None", "written", "b'null'", "None"),
+    Row(
+        "The JSON names no class.",
+        "key_type=Seat",
+        "key=Seat(7)",
+        "written",
+        'b\'{"row":7,"__faust":{"ns":"shop.Seat"}}\'',
+        "b'{\"row\":7}'",
+    ),
+    Row(
+        "You get the declared type.",
+        "value_type=Show",
+        "value=Show(date(2030, 1, 2))",
+        "read",
+        "Show(day='2030-01-02')",
+        "Show(day=date(2030, 1, 2))",
+    ),
+    Row(
+        "You get the type that you sent.",
+        "value_type=None",
+        "value=(1, 2)",
+        "round trip",
+        "[1, 2]",
+        "(1, 2)",
+    ),
+    Row(
+        "Unknown fields are dropped.",
+        "value_type=Seat",
+        'value={"row": 7, "vip": 1}',
+        "read",
+        "Seat(row=7, vip=1)",
+        "Seat(row=7)",
+    ),
+    Row(
+        "A field of bytes is Base64.",
+        "value_type=Photo",
+        'value=Photo(b"hi")',
+        "written",
+        'b\'{"data":"b\\\'hi\\\'","__faust":{"ns":"shop.Photo"}}\'',
+        'b\'{"data":"aGk="}\'',
+    ),
+    Row(
+        "A Decimal keeps the digits.",
+        "value_type=Decimal",
+        "value=2.0",
+        "read",
+        "Decimal('2')",
+        "Decimal('2.0')",
+    ),
+    Row(
+        "Infinity and NaN are kept.",
+        "value_type=float",
+        "value=inf",
+        "written",
+        "b'null'",
+        "b'\"Infinity\"'",
+    ),
 ]
 
 
@@ -321,7 +370,9 @@ def test_the_broker_in_memory_does_what_kafka_does(outcomes: list[Outcome]) -> N
 
 
 @pytest.mark.parametrize("row", ROWS, ids=lambda row: f"{row.topic}-{row.where}")
-def test_each_intended_difference_from_faust_is_as_stated(outcomes: list[Outcome], row: Row) -> None:
+def test_each_intended_difference_from_faust_is_as_stated(
+    outcomes: list[Outcome], row: Row
+) -> None:
     outcome = outcomes[ROWS.index(row)]
     with_faust, with_effactor = {
         "written": (outcome.faust_wrote, outcome.written),
