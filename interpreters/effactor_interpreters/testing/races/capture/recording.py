@@ -1,7 +1,7 @@
 """`Recorder`: record a test's HTTP requests, and the database state before each request.
 
 We keep a request if it has changed a row or a key, and its method is not GET, HEAD, OPTIONS or
-TRACE. FastAPI's `BackgroundTasks` are a part of their request.
+TRACE. FastAPI's background tasks are a part of their request.
 
 Invariant: an error during recording never reaches the test. It is reported as the reason why a
 request was not raced.
