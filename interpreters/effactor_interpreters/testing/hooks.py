@@ -307,6 +307,7 @@ class FindingCollector:
         self._has_skipped = False
         # Keyed by test id, so that a test with several subtest reports is stored only once.
         self._findings: dict[str, Finding] = {}
+        self._passed_searches: dict[str, Finding] = {}
 
     def pytest_collectreport(self, report: pytest.CollectReport) -> None:
         self._has_skipped |= report.skipped
@@ -322,6 +323,8 @@ class FindingCollector:
         self._notes += finding.notes
         if report.passed:
             self._hits.update(finding.hits)
+        if report.passed and finding.schedules:
+            self._passed_searches[report.nodeid] = finding
         self._keep(report, finding)
 
     def _keep(self, report: pytest.TestReport, finding: Finding) -> None:
@@ -357,12 +360,27 @@ class FindingCollector:
 
     # pluggy evaluates the annotations of a hook, and pytest has this name only from 8.4 on.
     def pytest_terminal_summary(self, terminalreporter: "pytest.TerminalReporter") -> None:  # noqa: UP037
-        """Print the tests' notes, and list the timers that were too long to fire in any run."""
+        """Print the number of schedules, the tests' notes, and the timers that never fired."""
+        self._show_schedules(terminalreporter)
         lines = [*dict.fromkeys(self._notes), *session_summary.out_of_reach(self._findings)]
         if lines:
             terminalreporter.section("effactor", yellow=True)
             for line in lines:
                 terminalreporter.write_line(line, yellow=True)
+
+    def _show_schedules(self, reporter: pytest.TerminalReporter) -> None:
+        """Print one line for all simulated tests that have passed, and with `-v` one for each."""
+        searches = self._passed_searches
+        verbosity = self._config.get_verbosity()
+        if not searches or verbosity < -1:  # with `-qq`, pytest prints no count of tests either
+            return
+        tests = "1 simulated test" if len(searches) == 1 else f"{len(searches):,} simulated tests"
+        schedules = session_summary.describe_schedules(searches.values())
+        reporter.write_sep("-", f"effactor: {tests} passed in {schedules}")
+        if verbosity > 0:
+            for test in sorted(searches):  # with pytest-xdist, the tests end in any order
+                schedules = session_summary.describe_schedules([searches[test]])
+                reporter.write_line(f"{test}: {schedules}")
 
 
 def _never(name: str) -> pytest.TestReport:

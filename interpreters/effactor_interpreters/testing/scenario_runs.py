@@ -325,6 +325,8 @@ class ItemSearch:
             isinstance(missed, Violation) and missed.kind == "sometimes"
         ):
             return failure
+        finding.schedules = verdict.distinct
+        finding.is_exhausted = verdict.exhausted
         finding.hits = dict(verdict.hits)
         finding.out_of_reach = dict(verdict.out_of_reach)
         return None

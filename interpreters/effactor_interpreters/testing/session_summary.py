@@ -5,7 +5,7 @@ not import pytest.
 """
 
 from collections import Counter
-from collections.abc import Callable, Generator, Iterator, Mapping
+from collections.abc import Callable, Collection, Generator, Iterator, Mapping
 from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import dataclass, field, replace
@@ -31,6 +31,8 @@ class Finding:
         out_of_reach: The timers that were too long to fire in any run; see `Verdict`.
         unused_fakes: The warning for each fake that the test has not used; see `UnusedFake`.
         used_fakes: The fakes that it has used.
+        schedules: How many different schedules a search without a failure has tried, or else 0.
+        is_exhausted: Whether those were all the schedules that the test's assumptions allow.
     """
 
     hits: dict[str, int] = field(default_factory=dict[str, int])
@@ -41,6 +43,8 @@ class Finding:
     out_of_reach: dict[str, float] = field(default_factory=dict[str, float])
     unused_fakes: dict[str, str] = field(default_factory=dict[str, str])
     used_fakes: list[str] = field(default_factory=list[str])
+    schedules: int = 0
+    is_exhausted: bool = False
 
     def add_warnings(self, test: str, warnings: Warnings) -> None:
         """Take over the warnings of the test with the id *test*."""
@@ -67,6 +71,20 @@ def unused_fakes(findings: Mapping[str, Finding]) -> list[str]:
         for fake, warning in findings[test].unused_fakes.items():
             warnings.setdefault(fake, warning)
     return [warning for fake, warning in warnings.items() if fake not in used]
+
+
+def describe_schedules(findings: Collection[Finding]) -> str:
+    """Say how many schedules the searches of one or more passing tests have tried."""
+    counts = [finding.schedules for finding in findings]
+    total = sum(counts)
+    text = "1 schedule" if total == 1 else f"{total:,} schedules"
+    if all(finding.is_exhausted for finding in findings):
+        return f"{text} (all schedules tried)"
+    if min(counts) < max(counts):
+        return f"{text} ({min(counts):,} to {max(counts):,} each)"
+    if len(counts) > 1:
+        return f"{text} ({counts[0]:,} each)"
+    return text
 
 
 def out_of_reach(findings: Mapping[str, Finding]) -> Iterator[str]:
