@@ -11,8 +11,8 @@ from typing import Any
 
 from hatchling.metadata.plugin.interface import MetadataHookInterface
 
-# The README's first commands, with the paragraph that introduces them.
-FIRST_COMMANDS = re.compile(r"(?ms)^To try it, .*?^```sh$.*?^```$")
+# The README's first commands, with the paragraphs before and after them.
+FIRST_COMMANDS = re.compile(r"(?ms)^To try it, .*?(?=\n\n## )")
 INSTALLATION = """Install it with Python 3.14 or newer:
 
 ```sh

@@ -73,6 +73,15 @@ def test_the_race_of_the_readme(page: Page, save: Callable[[str], None]) -> None
     save("readme-race.png")
 
 
+def test_the_race_of_the_tutorial(page: Page, save: Callable[[str], None]) -> None:
+    write_files(blocks_of("docs/start/tutorial.md")[:2])
+    python("-m", "pytest", *plugin_options(), status=1)
+    [written] = Path.cwd().rglob("*.html")
+    page.set_content(written.read_text("utf-8"))
+    assert "came between" in page.inner_text("main")
+    save("tutorial-race.png")
+
+
 def test_the_late_message_of_the_ticket_service(page: Page, save: Callable[[str], None]) -> None:
     shutil.copy(ROOT / "docs/examples/tickets/payments.py", ".")
     write_files(blocks_of("docs/start/ticket-service.md")[:3])
