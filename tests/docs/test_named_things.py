@@ -98,6 +98,7 @@ EXCEPTIONS: Final = {
         rd_kafka_ListOffsets_response_merge rd_kafka_txn_require_states0 reportInvalidTypeVarUse
         rest_for_one search_path to_regclass traceparent validateOffsetCommit yes
         client_connection_check_interval epoll pg_stat_activity pyc
+        idle_in_transaction_session_timeout
         effactor_rounds.items_at_end effactor_service effactor_signal_keys
         effactor_channels_by_expiry exception.type Traceparent
         hourly daily midnight weekly monthly yearly annually reboot
