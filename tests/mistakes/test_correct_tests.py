@@ -173,11 +173,12 @@ SAMPLE: Final = 9
         *(pytest.param(options, 1, marks=pytest.mark.campaign) for options in SELECTIONS),
     ],
 )
-def test_a_correct_suite_ends_with_its_count_alone(
+def test_a_correct_suite_ends_with_its_counts_alone(
     tmp_path: Path, options: str, stride: int
 ) -> None:
     output = session_of(correct_files(stride), tmp_path, *options.split())
-    count, status = output.rpartition("[100%]\n")[2].splitlines()
+    schedules, count, status = output.rpartition("[100%]\n")[2].splitlines()
+    assert "simulated test" in schedules
     assert "warning" not in count
     assert status == "exit status 0"
 
