@@ -6,6 +6,7 @@ from collections.abc import AsyncIterator, Callable
 from functools import partial
 from types import SimpleNamespace
 from typing import Any, NamedTuple, override
+from unittest.mock import Mock
 
 import pytest
 from waiting import TIMEOUT
@@ -218,6 +219,29 @@ async def test_a_pause_of_the_process_is_reported_and_is_no_block(
         assert text in caplog.messages[-1]
     assert len(caplog.records) == 2
     assert not worker.hangs
+
+
+async def test_a_pause_is_reported_although_the_worker_stops_the_thread_before_its_next_check(
+    worker: Worker, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    await worker.start()
+    # The thread's loop keeps its time, so only the stop ends the thread's sleep.
+    monkeypatch.setattr(loop_watch, "time", SimpleNamespace(monotonic=lambda: 1 + 20))
+    worker.thread.stop()
+    join_threads("effactor-lease")
+    join_threads("effactor-lease-log")
+    [text] = caplog.messages
+    assert "stood still for 20.0 s" in text
+
+
+async def test_a_thread_that_cannot_start_closes_its_loop(monkeypatch: pytest.MonkeyPatch) -> None:
+    worker = Worker()
+    with monkeypatch.context() as patches:
+        patches.setattr(asyncio, "new_event_loop", lambda: worker.loop)
+        patches.setattr(threading.Thread, "start", Mock(side_effect=RuntimeError("no thread")))
+        with pytest.raises(RuntimeError, match="no thread"):
+            await worker.start()
+    assert worker.loop.is_closed()
 
 
 async def test_a_task_that_fails_is_logged_and_one_that_is_stopped_is_not(
