@@ -129,3 +129,9 @@ def test_nodes_that_only_send_packets_get_a_slow_sender() -> None:
         trials.run_once(first, 0)
     assert first.timeline.has_messages
     assert "PREPARE" in {entry.name.series.what for entry in first.timeline.entries}
+
+
+@pytest.mark.search
+def test_the_writes_that_a_partition_has_held_up_count_as_one_second_of_the_primary() -> None:
+    """The second order of this seed cuts the client off, whose six writes then arrive at once."""
+    assert first_failure(twin_of(BY_NAME["split_brain"]), 2, 1).error is None

@@ -211,8 +211,11 @@ def lone_leader_fixed(sim: Simulation) -> None:
 # ---------------------------------------------------------------- Redis Sentinel
 
 MAX_LAG = 2
-MOST_LOST_WRITES = 5
-"""Replication is asynchronous, so a failover may lose the writes of a few seconds."""
+MOST_LOST_SECONDS = 5
+"""Replication is asynchronous, so a failover may lose the writes of a few seconds.
+
+These are the primary's seconds: the writes that a partition has held up all arrive in one.
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -245,7 +248,7 @@ class Primary(Actor[Tick | Add | Replicated]):
     def __init__(self, peers: Peers, *, needs_replica: bool) -> None:
         self.peers = peers
         self.needs_replica = needs_replica
-        self.members: set[int] = set()
+        self.members: dict[int, int] = {}  # each with the tick at which it was added
         self.ticks = 0
         self.replicated_tick = 0
 
@@ -267,7 +270,7 @@ class Primary(Actor[Tick | Add | Replicated]):
         # Bug: a primary that is cut off with a client accepts writes for as long as that lasts.
         if self.needs_replica and self.ticks - self.replicated_tick > MAX_LAG:
             return
-        self.members.add(message.member)
+        self.members[message.member] = self.ticks
         self.peers.tell("client", Added(message.member))
 
 
@@ -349,7 +352,9 @@ def split_brain(sim: Simulation, *, needs_replica: bool = False) -> None:
     replica = sim.actor(peers["replica"])
     if replica.is_promoted:
         lost = sim.actor(peers["client"]).acknowledged - replica.members
-        assert len(lost) <= MOST_LOST_WRITES, "the failover loses the writes of a long time"
+        added_at = sim.actor(peers["primary"]).members
+        seconds = {added_at[member] for member in lost}
+        assert len(seconds) <= MOST_LOST_SECONDS, "the failover loses the writes of a long time"
 
 
 def split_brain_fixed(sim: Simulation) -> None:
