@@ -6,7 +6,6 @@ with its interfaces and rules, when its last process ends, so a killed test leav
 The receiver drops a packet. If the sender did, its kernel would tell TCP about the loss.
 """
 
-import ctypes
 import os
 import subprocess
 from collections.abc import Generator
@@ -15,27 +14,25 @@ from enum import Flag
 from pathlib import Path
 from typing import Final
 
-_CLONE_NEWNET: Final = 0x40000000  # see unshare(2)
 _OF_THIS_THREAD: Final = Path("/proc/thread-self/ns/net")
 
 
-def _system_call(name: str, *arguments: int) -> None:
-    """Call `unshare` or `setns`, which the module `os` has only from Python 3.12."""
-    if getattr(ctypes.CDLL(None, use_errno=True), name)(*arguments) != 0:
-        reason = os.strerror(ctypes.get_errno())
-        raise OSError(
-            f"{name}: {reason}; network partitions need root, and a container must be privileged"
-        )
+def _enter_namespace(descriptor: int) -> None:
+    try:
+        os.setns(descriptor, os.CLONE_NEWNET)
+    except OSError as error:
+        error.add_note("network partitions need root, and a container must be privileged")
+        raise
 
 
 @contextmanager
 def _restoring_namespace() -> Generator[None]:
     with _OF_THIS_THREAD.open("rb") as previous:
-        _system_call("setns", previous.fileno(), _CLONE_NEWNET)  # fails if we could not return
+        _enter_namespace(previous.fileno())  # fails if we could not return
         try:
             yield
         finally:
-            _system_call("setns", previous.fileno(), _CLONE_NEWNET)
+            _enter_namespace(previous.fileno())
 
 
 class Namespace:
@@ -43,7 +40,7 @@ class Namespace:
 
     def __init__(self) -> None:
         with _restoring_namespace():
-            _system_call("unshare", _CLONE_NEWNET)
+            os.unshare(os.CLONE_NEWNET)
             self._descriptor = os.open(_OF_THIS_THREAD, os.O_RDONLY)
         self.path: Final = f"/proc/{os.getpid()}/fd/{self._descriptor}"
         self.run("ip link set lo up")
@@ -52,7 +49,7 @@ class Namespace:
     def entered(self) -> Generator[None]:
         """Put the sockets, threads and processes that this thread creates into the namespace."""
         with _restoring_namespace():
-            _system_call("setns", self._descriptor, _CLONE_NEWNET)
+            _enter_namespace(self._descriptor)
             yield
 
     def run(self, command: str) -> str:

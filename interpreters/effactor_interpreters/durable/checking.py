@@ -18,12 +18,14 @@ from effactor_interpreters.durable.engine import (
     Engine,
     PendingRound,
     RunSnapshot,
+    StoredTimers,
     check_open_steps,
     replay_cooperatively,
 )
 from effactor_interpreters.durable.machine.held_exceptions import CodeMismatch, RunRaised
 from effactor_interpreters.durable.machine.python_cleanup import RefusedBlock, cleanup_steps_from
 from effactor_interpreters.durable.machine.state_machine import Machine
+from effactor_interpreters.durable.machine.timers import RunTimer
 from effactor_interpreters.durable.performing.run_steps import StartRun
 from effactor_interpreters.durable.records.events import EXIT_SIGNAL, Reaction
 from effactor_interpreters.durable.records.formats import (
@@ -33,9 +35,7 @@ from effactor_interpreters.durable.records.formats import (
 from effactor_interpreters.durable.step_checking import StepChecker, repeated_steps
 
 if TYPE_CHECKING:
-    from effactor_interpreters.durable.engine import StoredTimers
     from effactor_interpreters.durable.machine.environment import Environment
-    from effactor_interpreters.durable.machine.timers import RunTimer
     from effactor_interpreters.storage.store import Store
 
 

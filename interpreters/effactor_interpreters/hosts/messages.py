@@ -47,13 +47,13 @@ from effactor_interpreters.runtime.state.envelope import (
     reply_or_delivery,
 )
 from effactor_interpreters.runtime.state.runs import acting_as
+from effactor_interpreters.runtime.state.system import System
 from effactor_interpreters.runtime.state.system_messages import StopRequest
 from effactor_interpreters.runtime.system.scheduled_messages import Tick
 from effactor_interpreters.runtime.turns.current_task import running_loop
 
 if TYPE_CHECKING:
     from effactor_interpreters.hosts.watchdog import HostWork
-    from effactor_interpreters.runtime.state.system import System
 
 # Remote calls take no keyword arguments, so booleans are positional.
 # ruff: noqa: FBT001

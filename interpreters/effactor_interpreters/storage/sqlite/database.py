@@ -34,7 +34,7 @@ from functools import partial
 from pathlib import Path
 from queue import SimpleQueue
 from threading import Thread
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
+from typing import Any, Final, NamedTuple, final
 
 from effactor_interpreters.storage.database import POLL_INTERVAL, Hints
 from effactor_interpreters.storage.errors import StoreFailed
@@ -59,9 +59,6 @@ from effactor_interpreters.storage.sqlite.files import (
     retry_while_locked,
 )
 from effactor_interpreters.storage.transactions import Transaction, execute, for_sqlite
-
-if TYPE_CHECKING:
-    from sqlite3 import Connection
 
 LOCK_TIMEOUT: Final = 30.0
 """Seconds to wait for a process that has locked the file."""
@@ -485,7 +482,7 @@ def _by_name(values: tuple[object, ...]) -> dict[str, object]:
 
 
 class _Commit(NamedTuple):
-    connection: Connection
+    connection: sqlite3.Connection
     done: asyncio.Future[None]
 
 
@@ -502,7 +499,7 @@ class CommitThread:
         self._stop = weakref.finalize(self, self._commits.put, None)
         self._thread.start()
 
-    def commit(self, connection: Connection) -> asyncio.Future[None]:
+    def commit(self, connection: sqlite3.Connection) -> asyncio.Future[None]:
         """Start a commit. Cancelling the returned future does not cancel the commit."""
         done: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         self._commits.put(_Commit(connection, done))
