@@ -96,6 +96,6 @@ def test_an_earlier_row_has_the_formats_of_its_commit(
 def test_the_command_of_the_page_tells_the_first_two_versions_apart(
     version: str, tmp_path_factory: pytest.TempPathFactory
 ) -> None:
-    [arguments] = re.findall(r"(?m)^python (-c .*)", PAGE.read_text("utf-8"))
+    [arguments] = re.findall(r"(?m)^python (-P -c .*)", PAGE.read_text("utf-8"))
     printed = output_with(COMMITS[version], tmp_path_factory.getbasetemp(), *shlex.split(arguments))
     assert printed == f"{version}\n"

@@ -8,6 +8,7 @@ import pytest
 
 from effactor import Actor, ActorSystem, Do, actormethod, free_call, program, pure, recurs
 from effactor._internal import durable_advice
+from effactor._internal.predicates import holds
 from effactor.durable import Durable
 from effactor.flow import pure as flow_of
 from effactor.interpreters import simulate
@@ -97,3 +98,9 @@ def test_only_a_process_with_a_durable_is_told_of_unfinished_runs(
     Durable(ActorSystem(), tmp_path / "runs.db", [])
     with pytest.raises(beginners.type, match="unfinished durable run"):
         mistake()
+
+
+def test_an_error_without_advice_for_durable_runs_keeps_its_end(tmp_path: Path) -> None:
+    Durable(ActorSystem(), tmp_path / "runs.db", [])
+    with pytest.raises(TypeError, match=r"; await it in the handler$"):
+        holds("match", is_allowed(1), "await it in the handler")

@@ -73,6 +73,7 @@ def signs_in(lines: list[str]) -> list[Sign]:
         ("tell", "/b", PacketLabel("(part of) vote"), [Sign.PACKET, Sign.SPLIT_PACKET]),
         ("tell", "/b", PacketLabel("(lost) vote"), [Sign.PACKET, Sign.LOST_PACKET]),
         ("wake", "/a", None, [Sign.WAKE_UP]),
+        ("wake", "/a", "returns", []),
         ("failure", "/a", ValueError(), []),
     ],
 )

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 import pytest
 from hypothesis import given, settings
 
-from effactor.interpreters import explore, replay
+from effactor.interpreters import explore, replay, simulate
 from effactor.testing import World, worlds
 from effactor_interpreters.current_test import Terminal, collect_remarks
 from effactor_interpreters.simulation.exploration import announcing
@@ -77,6 +77,15 @@ def test_a_script_is_told_only_of_an_analysis_with_many_steps(
     monkeypatch.setattr(announcing, "perf_counter", count(0, 60).__next__)
     assert not Context().run(explore, scenario).ok  # the new context knows of no test
     assert ("fails with LookupError" in capsys.readouterr().err) == is_announced
+
+
+def test_the_steps_of_all_reruns_count_towards_the_notice(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(announcing, "perf_counter", count(0, 60).__next__)
+    written: list[str] = []
+    with collect_remarks() as remarks:
+        remarks.terminal = Terminal(written.append, quiet_steps=3 * simulate(overtaken).steps)
+        assert not explore(overtaken).ok
+    assert "still analyzing, after 3 reruns" in written[0]
 
 
 def test_an_interrupted_analysis_leaves_a_token() -> None:

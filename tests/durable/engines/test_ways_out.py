@@ -205,6 +205,8 @@ def check_named_ways_out(cell: Cell, reason: str) -> None:
     assert ("resume" in reason) == (cell.expected("resume") != "refused"), reason
     offers_cancel = "cancel or terminate" in reason
     assert offers_cancel == (cell.expected("cancel") != "waits"), reason
+    if offers_cancel and cell.expected("resume") == "refused":
+        assert "fixed code continues the run" in reason, reason
 
 
 async def use_verb(durable: Durable, cell: Cell) -> None:
