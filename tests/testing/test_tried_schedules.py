@@ -75,6 +75,24 @@ def pytest_runtest_call():
     assert counts_in(result) == []
 
 
+def test_a_schedule_that_the_search_repeats_counts_once(session: Session) -> None:
+    few_orders = """
+import asyncio
+
+@pytest.mark.explore(strategy="random", schedules=100)
+async def test_two_timers():
+    await asyncio.gather(asyncio.sleep(1), asyncio.sleep(1))
+"""
+    [line] = counts_in(session(few_orders))
+    tried = line.removeprefix("effactor: 1 simulated test passed in ").split()[0]
+    assert 1 < int(tried) < 100
+
+
+def test_tests_with_the_same_count_name_it_once(session: Session) -> None:
+    result = session(MANY_ORDERS + MANY_ORDERS.replace("crowd", "other_crowd"), FIVE)
+    assert counts_in(result) == ["effactor: 2 simulated tests passed in 10 schedules (5 each)"]
+
+
 def test_a_session_without_simulated_tests_gets_no_line(session: Session) -> None:
     assert counts_in(session("def test_plain(): pass")) == []
 
