@@ -481,13 +481,12 @@ def without_addresses(text: str) -> str:
     return _ADDRESS.sub("", text)
 
 
-def class_of(value: object) -> Any:
-    """Return `type(value)`, typed as `Any` to avoid pyright's "partially unknown type" errors.
+class_of: Final[Callable[[object], Any]] = type
+"""`type`, with a result typed as `Any` to avoid pyright's "partially unknown type" errors.
 
-    This helper can be removed if pyright stops reporting them after an `isinstance` check:
-    https://github.com/microsoft/pyright/issues/10962
-    """
-    return type(value)
+This name can be removed if pyright stops reporting them after an `isinstance` check:
+https://github.com/microsoft/pyright/issues/10962
+"""
 
 
 def _is_callable_object(value: object) -> bool:

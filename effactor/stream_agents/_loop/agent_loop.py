@@ -21,7 +21,7 @@ event. Each wrong guess commits half of an event, or loses an event.
 
 from asyncio import current_task, get_running_loop, sleep
 from collections.abc import AsyncIterator, Callable, Coroutine
-from typing import Any, Final, NamedTuple, NoReturn, Self, TypeAlias, final
+from typing import Any, Final, NamedTuple, NoReturn, Self, final
 from weakref import ref
 
 from effactor._internal.quoting import quoted
@@ -31,7 +31,7 @@ from effactor.stream_agents._records.decoding import SKIPPED
 from effactor.stream_agents._records.serdes import RegistryUnavailable
 from effactor_interpreters.fibers.context.variables import leave_values
 
-Step: TypeAlias = "Callable[[EventConsumer, Any], Any]"  # noqa: UP040
+type Step = Callable[[EventConsumer, Any], Any]
 """A stream step such as `map`. It returns the transformed item, or `SKIPPED` to drop the item."""
 
 INSTEAD_OF_WAITING: Final = (

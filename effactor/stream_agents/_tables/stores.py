@@ -18,7 +18,7 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from datetime import datetime
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias, final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
 
 from effactor._internal.quoting import outlined
 from effactor.stream_agents._records.keys import (
@@ -39,7 +39,7 @@ if TYPE_CHECKING:
 type Entries = dict[str, bytes | None]
 """Changes to a store: encoded values by changelog key. A value of None deletes the key."""
 
-Now: TypeAlias = "Callable[[], datetime]"  # noqa: UP040
+type Now = Callable[[], datetime]
 
 CHANGED_AT: Final = b"@"
 """The prefix of an entry that includes the time of its last change: `@<time> <JSON>`.

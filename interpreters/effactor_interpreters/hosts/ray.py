@@ -34,7 +34,7 @@ from collections import deque
 from importlib import import_module
 from itertools import count
 from threading import Thread, current_thread
-from typing import Any, Final, NamedTuple, TypeAlias, final, override
+from typing import Any, Final, NamedTuple, final, override
 
 from effactor._internal.arguments import Duration, import_optional, in_seconds
 from effactor._internal.private_names import PYTHON, Defined, PrivateNames
@@ -75,7 +75,7 @@ class _BufferStart(NamedTuple):
     is_readonly: bool
 
 
-_Part: TypeAlias = _BufferStart | bytes | None  # noqa: UP040
+type _Part = _BufferStart | bytes | None
 """One unit of data in the pipe. A packet is sent as its large buffers, followed by its pickle.
 
 * `_BufferStart` announces a buffer.

@@ -5,7 +5,7 @@ from asyncio import CancelledError
 from collections.abc import Callable, Generator
 from contextlib import suppress
 from contextvars import Context, copy_context
-from typing import TYPE_CHECKING, Any, Final, TypeAlias, override
+from typing import TYPE_CHECKING, Any, Final, override
 
 from effactor._internal.context_managers import contextmanager
 from effactor.actors._ref import ActorRef, Unbound
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.system import System
 
-Sender: TypeAlias = "Cell | ProgramRun"  # noqa: UP040
+type Sender = Cell | ProgramRun
 """The sender of a message: an actor or a running program. Plain asyncio tasks are not included."""
 
 _RELEASED: Final[Fiber[Any]] = Fiber({}, VirtualOwner(), Interrupted())

@@ -27,13 +27,13 @@ from contextlib import suppress
 from dataclasses import dataclass
 from queue import Empty, SimpleQueue
 from types import CodeType
-from typing import Final, TypeAlias, override
+from typing import Final, override
 
 from effactor_interpreters.fibers.diagnosis.source_lines import line_of
 from effactor_interpreters.simulation.errors import EscapedEffect
 from effactor_interpreters.simulation.internals.current import is_suspended, moved_to
 
-Job: TypeAlias = Callable[[], object]  # noqa: UP040
+type Job = Callable[[], object]
 
 THREAD_TIMEOUT: Final = 5.0
 """The maximum real time, in seconds, that we wait for a thread to yield or to release a lock."""

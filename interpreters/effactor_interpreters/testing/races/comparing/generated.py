@@ -18,7 +18,7 @@ Rejected: ignoring generated columns entirely. A password change would then seem
 from collections import Counter
 from collections.abc import Hashable, Iterable, Sequence
 from enum import Enum
-from typing import Final, NamedTuple, TypeAlias
+from typing import Final, NamedTuple
 
 from effactor_interpreters.testing.races.comparing.outcomes import (
     Leaf,
@@ -37,7 +37,7 @@ We advance the database's id sequences by more than this number, so that new ids
 _MAX_REFERENCE_DEPTH: Final = 2
 """The maximum depth to which foreign keys are followed. References can form a cycle."""
 
-ComparedRow: TypeAlias = frozenset[tuple[Leaf, int]]  # noqa: UP040
+type ComparedRow = frozenset[tuple[Leaf, int]]
 """A row in comparable form: a multiset of its scalar values, as (value, count) pairs."""
 
 type ComparedState = frozenset[tuple[ComparedRow, int]]

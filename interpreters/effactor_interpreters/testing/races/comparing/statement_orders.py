@@ -22,7 +22,7 @@ import heapq
 import re
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Sequence
-from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias, override
+from typing import TYPE_CHECKING, Final, NamedTuple, override
 
 from effactor.traces._record import TraceRecord
 from effactor_interpreters.simulation.events.events import Firing, SimulatedEvent
@@ -38,7 +38,7 @@ from effactor_interpreters.testing.races.comparing.statements import bare_name, 
 if TYPE_CHECKING:
     from effactor_interpreters.simulation.scenario.recording import RecordedChoices
 
-Schedule: TypeAlias = tuple[int, ...]  # noqa: UP040
+type Schedule = tuple[int, ...]
 
 _POLLING_THRESHOLD: Final = 200
 """The number of consecutive steps or statements after which we assume that code is polling.

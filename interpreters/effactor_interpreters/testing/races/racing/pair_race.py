@@ -27,7 +27,7 @@ from contextlib import ExitStack, suppress
 from dataclasses import replace
 from functools import partial
 from http import HTTPStatus
-from typing import Any, Final, NamedTuple, TypeAlias
+from typing import Any, Final, NamedTuple
 
 from effactor._internal.applications import add_application
 from effactor.actors._errors import Deadlock
@@ -135,7 +135,7 @@ class Assignment(NamedTuple):
     used_up: str = ""
 
 
-RaceMessage: TypeAlias = PairResult | None  # noqa: UP040
+type RaceMessage = PairResult | None
 """A message from the child process: the final result, or None as a heartbeat for each run."""
 
 
