@@ -49,6 +49,9 @@ class Faults:
     If several replicas have a copy of an actor, `crash` and `restart` hit the copy in the oldest
     system, and `pause` hits all copies.
 
+    The workers of a pool and temporary children crash only with their parent. A virtual actor does
+    not stay down, because its next message starts it.
+
     A search spreads its faults over the whole test. A single run of `simulate` does not know how
     long the test is, so its faults tend to come early.
 

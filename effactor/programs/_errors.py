@@ -208,7 +208,8 @@ class UnhandledEffect(EffactorError):
 class NoInterpreter(EffactorError):
     """This interpreter does not support the operation.
 
-    A program cannot catch this error. Its run is interrupted, runs its finalizers, and raises it.
+    A program cannot catch or collect this error. Its run is interrupted, runs its finalizers, and
+    raises it. A durable run is stuck instead.
 
     Attributes:
         operation: The operation, as text.

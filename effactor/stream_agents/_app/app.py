@@ -167,14 +167,35 @@ class App:
     ) -> AppTopic[Any]:
         """Define a topic, or several topics that are read together.
 
-        Its records differ from those of Faust in these ways:
+        A record of another program, which lacks the header `effactor-type`, is decoded by
+        *value_type*:
+
+        - With `bytes` or "text", the agent gets the value as it is, or as UTF-8.
+        - With one class, it gets the JSON as that class. A field of a `Record` that allows None may
+          be missing.
+        - Without a type, or with `object`, it gets plain JSON, such as a dict. If Faust has named a
+          `Record` that your process defines, the agent gets that record.
+        - With a union, it gets plain JSON, if the union has that type, such as `dict`. effactor
+          never guesses a class from the fields, so leave *value_type* out if another program writes
+          several classes.
+
+        You can send any `Record` to a topic without a type, but its reader must have imported a
+        class with the same module and name. If a key does not fit *key_type*, its event fails when
+        the agent reads or forwards the key.
+
+        effactor's records differ from those of Faust in these ways:
 
         - A value of the type `str` or `bytes` is written and read as it is, and not as JSON. With
           `value_type=str`, a text that is also a string in JSON, with its quotes, is refused. Use
-          "json" if the quotes are JSON's, and "text" if they belong to the text.
-        - A key without a type is read as text, and not as bytes.
+          "json" if the quotes are JSON's, and "text" if they belong to the text. Faust's default
+          serializer has written each text in quotes, so such a topic needs "json".
+        - A key without a type is read as text, and not as bytes. For bytes, write `key_type=bytes`,
+          and use `key.decode()` as the key of a table.
+        - A key that is a model is written as other bytes, so the two libraries may send it to
+          different partitions. An agent with a table must then loop over `stream.group_by()`.
         - The value None is written as a tombstone, and not as JSON's null.
-        - The JSON of a model does not name its class.
+        - The JSON of a model does not name its class. So an agent of Faust gets dicts, unless its
+          topic has a `value_type`.
         - An agent gets the declared type, such as a date where Faust leaves a string. Unknown
           fields are dropped.
         - A value that effactor has sent to a topic without a type keeps its type. For example, a
@@ -331,7 +352,7 @@ class App:
                 it.
             skip_replayed: What happens to events that were already applied to its tables, if they
                 are delivered again because the offsets of its group have expired or were reset.
-                False ends the agent, and True skips them.
+                False ends the agent, and True skips them. Keep True until the group's lag is 0.
             max_attempts: The maximum number of attempts for an event, as in a `Subscription`.
             pause: The pauses between the attempts, as in a `Subscription`.
 

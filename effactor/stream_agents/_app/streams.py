@@ -172,6 +172,15 @@ class StreamT(_Refusing, Generic[V_co]):  # noqa: UP046
     This is not a `Stream`. It has only the steps below, and `batch` or a join must be the last one.
     Another step raises a `TypeError` that says what to write, and ends the agent.
 
+    The agent also ends, with an error that says what to write, if it calls `anext(stream)`, reads
+    the stream in another task, or loops again after it has caught `BaseException`. Its events then
+    stay in their topic. It may keep `events = aiter(stream)`, and cancel a waiting `anext(events)`
+    with `asyncio.timeout`: nothing is lost, and it can ask again. If it raises or begins a second
+    loop while it has no event, effactor calls it again, with pauses of up to 10 seconds.
+
+    A task that outlives its event cannot use tables. If the event has failed, the task's sends
+    raise `RuntimeError`. If the event has taken effect, they are delivered at least once.
+
     Attributes:
         topic: The topic of the events.
     """
@@ -288,6 +297,7 @@ class StreamT(_Refusing, Generic[V_co]):  # noqa: UP046
         One instance of the agent receives all events of a key, in order. The events are sent
         through an additional topic, which takes extra time. They keep their timestamps and headers.
         A tombstone has no fields, so it keeps its key if *key* is a field; a function gets None.
+        If the key that it keeps was bytes, a tuple or a model, that key arrives as text.
 
         Args:
             key: A field of the model, as in `group_by(Transfer.account_id)`, its name, or a

@@ -51,6 +51,14 @@ class Serde:
     an object or bytes, and a `SerializationContext`. They never get None. It needs the extra
     `kafka`, and works with every broker.
 
+    `group_by` and dead letters keep the producer's bytes, while replies, tables and a `group_by`
+    after `map` use JSON. So internal topics need no schema. The first use of a schema blocks the
+    event loop for one request.
+
+    If the keys have a `Serde`, `group_by()` needs the topic's `key_type` too, unless the keys are
+    strings or integers. It cannot keep a key that is a dict, so give that deserializer a
+    `from_dict=`.
+
     Attributes:
         serializer: Returns the bytes of an object; None if the app only reads the topic.
         deserializer: Returns the object of some bytes; None if the app only writes to it.

@@ -46,7 +46,21 @@ class RedisMailbox(Mailbox):
     An actor that stops leaves the waiting messages in Redis, also in a graceful stop. It cannot
     stash messages, stream replies, or be virtual. In a simulation, the mailbox is in memory.
 
-    It needs the extra `redis`, and Redis 7 or later.
+    **Repeated crashes.** A crash uses up an attempt of every message that the process was handling.
+    After repeated crashes, effactor handles these messages one at a time, so that only the message
+    that causes the crashes becomes a dead letter. New messages do not wait for that. So if several
+    messages may cause crashes, keep *max_attempts* well above their number.
+
+    **A full server.** When Redis is full, actors can still start and handle messages, which frees
+    memory. But Redis refuses their replies, so a stored ask can end with `AskLost`. A message that
+    cannot move to the dead letters stays, and comes again after the *lease*.
+
+    **Sentinel.** If two deployments use the same service name, a system tells them apart by their
+    Sentinels, and sends each message to the deployment of its mailbox. The system then raises
+    `ValueError` if both deployments have a mailbox with the same key, or if you use an address
+    before its `RedisMailbox`.
+
+    The mailbox needs the extra `redis`, and Redis 7 or later.
 
     Args:
         redis: The URL of the server, a `redis.asyncio.Redis`, or its `ConnectionPool`. The mailbox

@@ -8,7 +8,7 @@ https://github.com/pytest-dev/pytest-timeout/blob/2.4.0/pytest_timeout.py
 
 The search gets a quarter of the limit as its `time_limit`, and `explore` may take another quarter
 to analyze a failure. These are only checked between runs, so SIGALRM interrupts a run that is
-still going at the limit.
+still going at the limit. The test then fails as a timeout, without a token.
 
 Invariants:
 

@@ -9,6 +9,9 @@ of virtual actors, or all other receivers of one kind. Timers form groups of the
 the actor is the receiver. This limit keeps us from starting a million actors after a downtime. It
 does not apply to our own commits, because their receivers are in memory already.
 
+So very many slow actors of one virtual class can delay the messages and timers of that whole class.
+All spawned actors count as one class.
+
 A claim takes a whole batch, so it can exceed a limit by that much. That keeps claims rare. It also
 lets a backlog go first, because a new track begins only below the limit.
 

@@ -37,6 +37,24 @@ def trace_messages(
     The spans of starts, of signals and of `system.runs` have `effactor.run`, and the spans of
     topics have `messaging.*`.
 
+    After a failure or a defect, `error.type` is the full name of the class, such as
+    "shop.CardDeclined". A built-in class has no module. The span of a `free_call` that raises
+    always has the status ERROR, because `refine` comes after the call.
+
+    A trace continues in these ways:
+
+    - On a topic, the span "process orders" is linked to the span "publish orders" of each message
+      that it handles, and is a child of the last of them. A loop over `system.messages()` does not
+      continue a trace.
+    - The message of `schedule_once` continues the trace in which you set the timer, unless that
+      trace itself came from a timer.
+    - A child run continues its parent's trace. `Again` begins a new trace, which is linked to the
+      old one. Each round has its own trace, which is linked to the signals that it reads.
+    - A signal has a span in its sender's trace. The steps after the wait are linked to that span,
+      until the next signal.
+    - The name of the header `traceparent` is read in any letter case: in a Kafka record's headers,
+      or among the headers in the field `options` of a `RedisMailbox`.
+
     Args:
         system: The actor system; for an `AgentSystem`, its `actor_system`.
         tracer_provider: Makes the tracer; None for OpenTelemetry's global one.

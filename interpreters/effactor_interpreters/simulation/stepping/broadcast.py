@@ -3,6 +3,9 @@
 Each system reads its texts in a task of its own process. So the search chooses when each system
 gets a text, a paused system gets its texts when it resumes, and a killed system gets none. The
 connection is never lost.
+
+The systems that have the same URL are connected in memory, so we cannot tell that a URL leads to a
+pooler. If a test loops over a topic of a system, that loop ends when the system is killed.
 """
 
 import asyncio

@@ -3,6 +3,9 @@
 We keep a request if it has changed a row or a key, and its method is not GET, HEAD, OPTIONS or
 TRACE. FastAPI's background tasks are a part of their request.
 
+The requests of fixtures are not raced. Neither are those of a test that is marked `xfail`, unless
+that test also has the marker `effactor_races`.
+
 Invariant: an error during recording never reaches the test. It is reported as the reason why a
 request was not raced.
 """

@@ -5,6 +5,9 @@ back later. So the recorder takes an *image* (a serialized copy) of a database t
 connection that the request uses. Each run writes the images to files, and `sqlite3.connect` opens
 those files instead.
 
+We turn off `check_same_thread` of `sqlite3` in the whole session, because we may read through a
+connection from another thread.
+
 Invariant: a child process never uses, commits, rolls back or closes an inherited connection. Even a
 rollback would delete the journal of the parent's transaction.
 """

@@ -5,6 +5,14 @@ request can continue. So we run each step of a request's tasks in a thread of th
 the simulator can pause at a statement. The tasks stay on the simulated loop, so every `await`,
 middleware and dependency works as usual, in any framework.
 
+The threads cause these gaps:
+
+* A guard in memory, such as a set of the orders in progress, can make a pair `ok` that two real
+  workers would break.
+* A race can be false if both requests use one object of a library as a scratchpad, such as a global
+  `io.StringIO`. The user can then use a local variable, or accept the race.
+* We miss a hang that occurs only when both requests run on one blocked event loop.
+
 Invariants:
 
 * The tasks of one request run in one thread, and one step at a time.
