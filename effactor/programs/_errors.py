@@ -65,6 +65,14 @@ class BranchesFailed(EffactorError, ExceptionGroup[Exception], Generic[E_co]):  
     In the group, a failure that is not an exception is wrapped in `Failed`, so that `except*`
     works. `failures` has the original values.
 
+    If this error comes from a mixture or a flow of agents, and nothing catches it, a durable run is
+    stuck. `resume` repeats only the agent that failed last. So the run stays stuck until that agent
+    works again, and the aggregator may get only `min_success` answers.
+
+    If the agent that failed last has exceeded the `timeout` of a layer or a flow, the run is not
+    stuck, but fails. With `first_success`, the run fails if any of the agents has exceeded such a
+    timeout.
+
     Attributes:
         min_success: The number of programs that had to succeed.
         of: The number of programs.
@@ -259,6 +267,54 @@ class RunStuck(EffactorError):
 
     Either nothing in its program catches an exception, which is then the `__cause__`; or the code
     does not fit the run.
+
+    **What counts as catching.** Outside of cleanups, a matching `except`, `suppress`, `refine`,
+    `exit()` and `mode="collect"` catch an exception. `ensure`, `on_error`, `bracket` and
+    `with_permit` catch nothing.
+
+    An `except` block that only logs and raises again has not caught the exception. If the block
+    takes a step or waits before it raises, it has caught the exception. The run is then stuck too,
+    and `fail` and `cancel` work, but `resume` is refused. To end the run from such a block, write
+    `return` or `yield from fail(error)`.
+
+    To learn whether a block catches the exception, effactor tries the block before any cleanup
+    runs. If the block raises, the run is stuck. Otherwise the cleanups run, and then the block runs
+    again. So if your block needs what a cleanup has done, or decides by chance, declare the
+    exception with `refine`. If a timeout or a lost race interrupts the `try` during those cleanups,
+    the `except` block is skipped, and the run is stuck. No fix continues that run, so cancel or
+    fail it.
+
+    **Declared failures** make the run fail, and not stuck. Such a failure comes from `fail` or
+    `refine`, or is the declared error of a message, or a `Timeout`.
+
+    **The run is also stuck in these cases:**
+
+    * Several branches raise concurrently, and the workflow does not catch their `ExceptionGroup`.
+    * A declared failure is under `or_defect()`, which wraps a `Timeout` in `Failed`. `resume`
+      repeats the last attempt of a `retry`. It is refused if there is no `retry`, or if a cleanup
+      inside of `or_defect()` has already run.
+    * The last attempt of `retry(..., on=ConnectionError)` raises, because `on=` declares nothing.
+      `resume` makes one more attempt.
+    * `on=` does not match the exception. There is no retry, and the reason names both classes.
+    * An ask ends with `HandlerFailed`, and nothing such as `recover_with` handles that. After a
+      `retry`, `resume` makes one more attempt, with a new key if the ask got a reply.
+    * The handler of a tell raises, which no workflow can see. `fail` drops the message, and the run
+      continues.
+    * An agent in a flow raises, and neither the flow recovers nor a retry succeeds.
+    * The `load_state` of an actor raises, and no other worker can load the state. The workflow
+      never sees that exception.
+
+    **Fixed code does not fit a run** in which the bug has already caused a step. Cancel or fail
+    such a run before you deploy the fix. A bug can cause a step in three ways:
+
+    * An `except KeyError:` block has taken a step in response to the bug, and has raised again.
+    * An `ensure` has chosen its steps by a flag that the workflow sets.
+    * A `retry` has repeated the bug, because `on=` names its class, or a `refine` inside the
+      `retry` has declared it.
+
+    A bug also starts a cleanup if you cancel or fail the run at that bug, or if the workflow
+    catches the bug further out. That cleanup finishes even if you deploy the fix meanwhile. But the
+    fix must keep the steps before the bug and the steps of that cleanup, or the run is stuck.
 
     Attributes:
         id: The id of the run.

@@ -17,6 +17,19 @@ class Runs(Protocol):
 
     An id is a printable string of 1 to 1,000 bytes. Each method raises `TypeError` or `ValueError`
     for any other id. The methods of `Durable` describe what is special about durable runs.
+
+    These further rules hold for the runs in memory:
+
+    - `start` compares the workflows and arguments of two calls also inside a `handle`. It compares
+      any other programs with `==`.
+    - A system remembers the latest 10,000 ended runs, with their results. For an older id, `result`
+      raises `LookupError`, and `start` runs the workflow again.
+    - A run keeps 10,000 unread signals. Beyond that, `signal` raises `MailboxFull`. A signal that
+      is unread when its run ends is a dead letter.
+    - A run remembers the keys of its latest 10,000 signals. A repetition of an older signal counts
+      as a new signal.
+    - If a signal for the run and one from `ActorSystem.signal` are both waiting, the run receives
+      the older one first.
     """
 
     async def start(self, program: Program[Any, Any], *, id: str) -> None:  # noqa: A002
