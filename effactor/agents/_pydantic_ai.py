@@ -57,6 +57,9 @@ class PydanticAgent[In = str, Out = str](AgentActor[In, Out]):
 
     In the messages of a durable run, a tool's result and its metadata are plain JSON data, even in
     the first attempt.
+
+    A task of a durable run cannot wait for an external event of pydantic-ai, and gets that
+    library's ``UserError``. Let the workflow wait instead.
     """
 
     agent: pydantic_agent.AbstractAgent[Any, Out]

@@ -27,7 +27,8 @@ class Limit:
 
     A run keeps its permit while it sleeps or is stuck. So take nested limits in the same order
     everywhere. A durable run logs a warning if it may be waiting for a permit that it holds itself,
-    or that its parents hold.
+    or that its parents hold. The run is not stuck then, because a timeout or a larger size can end
+    the wait.
 
     A name has one size at a time, and the latest code to use the limit sets it, together with
     *per*. So a deployment can change both numbers, even for runs that are already waiting. No

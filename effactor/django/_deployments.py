@@ -7,6 +7,10 @@ We know a deployment by the schema in which `migrate` has created our model's ta
 `search_path` may come from the settings, the role or the environment. `effactor_owners` names the
 deployment that owns the runs.
 
+`migrate` saves the owner. In any other deployment we refuse `migrate`, `manage.py effactor` and
+`durable`. If several deployments have tables and none is the owner, we refuse them all, until
+`manage.py effactor runs adopt` chooses one.
+
 Rejected: a schema of runs for each `search_path`. It would leave the runs of existing projects
 behind.
 """

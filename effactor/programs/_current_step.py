@@ -108,6 +108,10 @@ def step_progress(value: object) -> None:
     It does nothing outside of a durable run, and on Temporal. So a test can call the function of a
     step directly.
 
+    If one task of `asyncio.gather` raises, a checkpoint or subtask among the others can overlap
+    with its own repetition. The log may then show another attempt than the result. Use
+    `asyncio.TaskGroup` instead.
+
     Args:
         value: Any value that a durable run can store, such as a percentage or a model's token.
 

@@ -284,10 +284,11 @@ class RunStuck(EffactorError):
     the `except` block is skipped, and the run is stuck. No fix continues that run, so cancel or
     fail it.
 
-    **Declared failures** make the run fail, and not stuck. Such a failure comes from `fail` or
-    `refine`, or is the declared error of a message, or a `Timeout`.
+    **A declared failure** that the workflow does not catch makes the run fail, unless it leaves a
+    cleanup. Such a failure comes from `fail` or `refine`, or is the declared error of a message, or
+    a `Timeout`.
 
-    **The run is also stuck in these cases:**
+    **The run is stuck in these cases:**
 
     * Several branches raise concurrently, and the workflow does not catch their `ExceptionGroup`.
     * A declared failure is under `or_defect()`, which wraps a `Timeout` in `Failed`. `resume`

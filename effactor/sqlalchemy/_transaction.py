@@ -63,15 +63,20 @@ def transaction(sessions: sessionmaker[Any] | async_sessionmaker[Any]) -> Callab
     finds out whether it has committed.
 
     If a worker freezes during the transaction, its row locks stay until another worker ends its
-    connection. If the runs are in the same Postgres database, the takeover of the runs does that.
-    Without the permission for it, the log names the connection that you have to end. The repeated
-    step waits up to a minute for that, and then its run is stuck until you resume it.
+    connection. If the runs are in the same Postgres database, the takeover of the runs does that
+    when the worker's lease ends, also behind PgBouncer. If the steps use another role than the
+    runs, grant the role of the runs ``pg_signal_backend``, which covers all roles but superusers.
+    Without the permission, the log names the connection that you have to end. The repeated step
+    waits up to a minute for that, and then its run is stuck until you resume it.
 
     If the runs are on Temporal or in another database, the repeated step ends the lost transaction,
     provided that both workers use the same role. It does so after five seconds, or at once in a
     `retry` or after `resume`. It needs a thread and a connection for that, and all of those may be
-    waiting for the locked row. So set Postgres's ``idle_in_transaction_session_timeout``. If
-    several lost transactions wait for one row, each of them holds it for that time in turn.
+    waiting for the locked row. So set Postgres's ``idle_in_transaction_session_timeout``, to more
+    than the longest pause between two statements. If several lost transactions wait for one row,
+    each of them holds it for that time in turn.
+
+    In SQLite, nothing ends the lock of a frozen worker. All writes wait until you end that process.
 
     A handler or another step of a durable run may run transactions, too. There, a transaction is
     identified by its function, whatever its arguments are. So a second call is a `RuntimeError`,

@@ -175,6 +175,18 @@ class Codec:
     `list[Price]` supports no other lists.
 
     Encoding needs the extra `json`, which installs msgspec.
+
+    The entries of `renames=` for fields apply to JSON too, which stores no types:
+
+    * A function gets a former field as plain JSON, such as a `str` for a `Decimal` or a date, and a
+      `dict` for a dataclass. It must return values of the new fields' types.
+    * JSON does not show whether a former field had its default. So a function must always read a
+      field that has data before it may replace that field.
+    * The former key of a struct or a model may be in camel, Pascal, kebab or upper case. For any
+      other alias, add an entry with that alias as the former field.
+    * A named tuple is sent as an array, so you can only rename its fields.
+    * Entries do not apply to the keys of topics and tables, or to what a `value_serializer`
+      decodes.
     """
 
     _forms: tuple[_Form, ...]
@@ -210,6 +222,21 @@ class Codec:
         decode: Callable[[Plain], T] | None = None,
     ) -> Codec:
         """Return a codec with an additional type: `codec.with_(Money, encode=str, decode=Money)`.
+
+        If *encode* returns different data in each call, as encryption with a fresh nonce does,
+        effactor can store and send the value, but cannot recognize it again:
+
+        * It works as a result, a signal, a state, a message of a topic, or a value of a table.
+        * It works as an argument of `start`. A second start with the same id raises a `ValueError`
+          that names the codec.
+        * It works as an argument of `start=`, or of a persistent actor's `free_start`. The call is
+          not compared with an earlier call under that id.
+        * It works in a message with an id to a persistent actor. Only the other fields are
+          compared. A repetition gets the first reply, and logs a warning.
+        * It is refused as an argument of a step, a child run or a checkpoint, and as the input of a
+          subtask. The error names the codec, and nothing is called.
+        * A codec does not apply to the key of a topic or a table. A `key_serializer` whose output
+          varies is refused.
 
         Args:
             type: The type. Its functions also apply where it is part of other messages.

@@ -18,6 +18,19 @@ class Unencodable(EffactorError, TypeError):
     id. If such a value is stored too, it may have 1 MiB in all. A durable run gets stuck if the
     arguments of a step, or of a concurrent program such as a branch of `gather`, exceed the limit.
 
+    The page "Values that can be stored or sent" has the rules for the usual values. These are the
+    rules for rarer ones:
+
+    * A store keeps an enum's member from ``_missing_`` if the enum returns an equal member for its
+      value. A topic or a `RedisMailbox` keeps it if the enum's values are all `str` or all `int`.
+    * A store keeps a ``frozendict``. A topic or a `RedisMailbox` keeps it if the field declares it,
+      or if it is the message.
+    * A store keeps a ``sentinel`` if a module has it at its top, but refuses
+      ``dataclasses.MISSING`` in a field. A topic or a `RedisMailbox` refuses each sentinel, so use
+      None or a member of an enum there.
+    * If the type argument of a generic model has constraints such as ``Field(gt=0)``, give that
+      argument a name at the top of a module, or a store refuses the value.
+
     Attributes:
         message: The message.
         reason: Which part of the message cannot be encoded, and why.

@@ -11,6 +11,18 @@ class NotStored(EffactorError):
 
     It is not an `AttributeError` or `TypeError`, so that `getattr` with a default does not hide it.
 
+    effactor never imports a module to read an exception. If the exception's library is not loaded,
+    as after a restart, a worker or a client gets a *substitute*: a class with the same name, and
+    with those base classes that are loaded. The exception keeps its arguments, attributes and
+    message, so `except OSError`, `retry(on=OSError)` and `refine(OSError)` decide as they did
+    before. A substitute lacks the class's own methods, properties and class attributes, and using
+    an object of the library in its attributes raises this error.
+
+    Import the library at the top of the workflow's module if your workflow names the class, uses
+    those parts, or passes the exception to a step or a child. Passing `str(error)` needs no import.
+    Where a substitute cannot stand in for the class, the run is stuck, and its reason says what to
+    do.
+
     Attributes:
         part: The exception's class and the part, such as `HTTPStatusError.response`.
         type_name: The name of the part's class.

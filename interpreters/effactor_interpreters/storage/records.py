@@ -7,6 +7,22 @@ result, the record needs a new format; see `durable/records/formats.py`.
 
 Messages can grow in the same way. On Kafka, a release ignores the headers "effactor-*" that it does
 not know. On Redis, it ignores unknown fields and options of an entry.
+
+A later release may also store a new kind of value. An earlier release never overwrites such a
+value. What else it does depends on where the value is:
+
+* In a run's journal, a signal, a checkpoint, or the record of a `@transaction`: the run is stuck,
+  or is left to other workers. The function or transaction does not run again. After the next
+  upgrade, the run continues with the stored value.
+* In the state of a persistent actor: the actor handles no message until the next upgrade.
+* In a stored reply of a persistent actor: the repeated ask raises `Undecodable`, and the handler
+  does not run again. After the next upgrade, the ask gets the reply.
+* In an entry of the outbox: the entry is set aside after its last attempt, and later entries are
+  delivered without it. But an entry for a new kind of receiver, as an inbox is for version 0.1,
+  waits for a process of the later release.
+* In the changelog of a table or a join: the agent stops when it restores the table, and writes
+  nothing to that partition. After the next upgrade, it restores the table.
+* In a message on Kafka or Redis: the message becomes a dead letter, with its bytes unchanged.
 """
 
 from collections.abc import Callable

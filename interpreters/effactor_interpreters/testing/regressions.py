@@ -2,6 +2,9 @@
 
 Each line holds a token and a test name, and the line above it holds a comment. The file is meant
 for version control, so it contains no dates, and unchanged lines stay as they are.
+
+If a saved token has another format, pytest prints a note, and explores as usual.
+`--effactor-forget-fixed` never deletes a token of a later format.
 """
 
 import os

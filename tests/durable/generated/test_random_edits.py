@@ -75,7 +75,7 @@ def with_stored_bugs(new: Node, before: WatchedOutside) -> Node:
     """Return the new code, with the old body in each `ensure` that was unwound before the deploy.
 
     A bug that has started a cleanup is stored, and fixed code raises it at the same point: see
-    "A bug starts a cleanup" in docs/durable/compensation.md.
+    "A bug starts a cleanup" in the header of `durable.machine.uncaught`.
     """
     edited = replace(new, parts=tuple(with_stored_bugs(part, before) for part in new.parts))
     if new.kind != "ensure":

@@ -12,6 +12,11 @@ We inspect the do-block's syntax tree, so even a test of the happy path shows th
 generator that a block delegates to is checked at its first `yield from`. Where there is no source,
 or the source no longer matches the code, nothing is refused.
 
+In a `finally` or `except` clause, each `yield from` counts as a step, even that of a method such as
+`self.log()`. These do not count: `fail`, `pure`, `free_log`, `free_now`, `free_uuid`,
+`free_random`, `free_inbox`, `free_progress`, `free_patched`, and a function that uses only those.
+Where calls are refused, we allow only the builtins that compute a value, such as `len`.
+
 Rejected:
 
 * Making such steps safe. Whether an outer `except` matches is known only after the step has run.

@@ -4,6 +4,8 @@ SQLite stores any type in any column, and both databases accept NULL, infinite t
 So after we build a record from a row, we compare its fields with their declared types. An engine
 calls `damaged_fields`, and makes the run stuck. Code that only displays a run uses `readable`.
 
+We store no checksums, so we do not notice a wrong value of the right type.
+
 Invariants:
 
 * A statement or a loop that serves several runs never fails because one run's row is damaged.

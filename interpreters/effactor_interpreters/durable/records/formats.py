@@ -129,6 +129,13 @@ class RunTooNew(EffactorError):
     * `prune` skips the run, and keeps the records of its transactions while it is unfinished.
     * Each other call for the run raises this error.
 
+    If no worker has the later release, the gauge ``effactor.runs.due.age`` grows on SQLite and
+    Postgres once the run is due. The gauge ``effactor.runs.without_worker`` does not count the run
+    while a worker of either release is alive for its workflow.
+
+    On Temporal, a worker of this release hands the work of such a run back to Temporal. Those
+    attempts do not count for `retry`, but timeouts keep running.
+
     Attributes:
         run: The id of the run.
         format: The oldest format that can read the run.

@@ -16,6 +16,9 @@ If the next round begins immediately, its owner keeps the run, as after an `Agai
 unread signals go back into the inbox, and wait there for the next signal with `start=`.
 `waiting_signals` makes them known.
 
+`start=` is refused for an id whose run was started without it. Otherwise a mistaken id could run a
+finished order again.
+
 Invariants:
 
 * Senders and the owner decide under the lock of the run's row, so one round runs at a time.

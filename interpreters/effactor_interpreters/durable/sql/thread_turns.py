@@ -6,6 +6,9 @@ records that, and the timeouts directly around the step start once it has a thre
 A timeout that began at an earlier step keeps counting. It restarts only if the run has done nothing
 under that timeout but wait in a `join`.
 
+If all threads of `free_thread` hang while steps wait for one, the worker takes no new run, not even
+a run that needs no thread.
+
 Invariants:
 
 * A run that has already started can be claimed without a free thread: it may only have to end.

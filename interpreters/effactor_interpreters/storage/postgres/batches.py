@@ -8,6 +8,8 @@ one attempt at its transaction. So the rules for repeating a transaction stay in
                                                      |
                                                  rolled back --> each caller runs alone
 
+The transaction of a user's `@transaction` step is never part of a batch.
+
 Invariants:
 
 * While there are no more callers than connections, each runs alone. A write without BEGIN and

@@ -4,6 +4,8 @@ asyncpg has one time limit for all hosts, so a host that drops packets hides tho
 therefore give asyncpg one host at a time:
 https://github.com/MagicStack/asyncpg/blob/v0.32.0/asyncpg/connect_utils.py
 
+We skip a host that does not answer in its time, is down, or does not match `target_session_attrs`.
+
 Invariants:
 
 * Each host has its own time limit: `connect_timeout`, or else an equal share of the caller's limit.

@@ -1,5 +1,11 @@
 """`PostgresDatabase`: runs transactions on a Postgres server that many processes can share.
 
+A running process notices within 3 seconds that a reload of the server's configuration has turned
+`synchronous_commit` off.
+
+An existing store whose encoding is not UTF8 still opens. If that encoding cannot hold a value, the
+value's run is stuck, and its reason says what to do.
+
 Invariants:
 
 * A process that is paused inside a transaction loses its locks after `idle_timeout`. The server

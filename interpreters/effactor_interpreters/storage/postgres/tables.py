@@ -1,5 +1,8 @@
 """`Tables`: finds, creates, checks and migrates effactor's tables in a Postgres database.
 
+Whoever queries the tables sees a prefix and a digest in place of a name or an id that is very long
+or not printable.
+
 Invariants:
 
 * No store is opened while version 0.1 has another for the same URL, and none is created unless
