@@ -8,6 +8,10 @@ The sources are `FinishReason` of both libraries, and the table of each of their
 https://github.com/pydantic/pydantic-ai/blob/v2.85.0/pydantic_ai_slim/pydantic_ai/messages.py
 https://github.com/pydantic/pydantic-ai/tree/v2.85.0/pydantic_ai_slim/pydantic_ai/models
 https://pypi.org/project/langchain-protocol/0.0.22/ (`langchain_protocol/protocol.py`)
+
+A streamed response needs a finish reason, unless its model is a fake of pydantic-ai or LangChain.
+For a server that never sends one, the error tells the user to turn streaming off. We then cannot
+tell whether that server has completed an answer.
 """
 
 from typing import Final, NamedTuple

@@ -75,6 +75,12 @@ async def checkpoint(name: str, function: Callable[..., Any], /, *args: Any, **k
     repeats it because the workflow has rejected its result, its checkpoints run again, with the
     same keys.
 
+    Only the `resume` of a run that is stuck before a checkpoint allows the new call, and it excuses
+    only the stored checkpoints that the step had not reached when it got stuck. A restart, a
+    signal, or a `resume` after an exception allows no new call.
+
+    A persistent actor cannot `tell` inside a checkpoint.
+
     Args:
         name: Names the call, also in `effactor runs show`.
         function: Any function, also a coroutine function.

@@ -1,5 +1,11 @@
 """Watches the event loop of a replica from its `LeaseThread`, and reports when it is blocked.
 
+The thread needs a connection. If its connection breaks during a block, and Postgres is too full for
+a new one, the worker loses its runs after one lease.
+
+If the loop is blocked again and again without a pause, the worker keeps its runs, but calls such as
+`start` cannot succeed until the loop is quicker.
+
 Invariants:
 
 * Each line of a block is reported once, while it blocks. After `_LEASES_BEFORE_HANG` leases a block
