@@ -80,7 +80,7 @@ def signal(
             workflows or [call.function],
             service=service,
         )
-    text = f"sent {name}: {sent!r}"
+    text = f"sent {name}" if sent is None else f"sent {name}: {sent!r}"
     if key is not None:
         text += f"; the run ignores it if it has had the key {key!r}"
     print_result({"id": run, "name": name, "value": sent}, text, as_json=as_json)

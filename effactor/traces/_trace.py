@@ -8,7 +8,8 @@ from typing import Any, Final, override
 import effactor.traces._formats as formats
 from effactor._internal.declared import declared_fields
 from effactor._internal.output_encoding import encodable, encodable_html, encodable_mermaid
-from effactor._internal.quoting import class_of, one_line, repr_fields
+from effactor._internal.quoting import class_of, one_line, repr_fields, without_shared
+from effactor._internal.shown_errors import notes_of
 from effactor.actors._errors import HandlerFailed
 from effactor.programs._exits import Died, Exit, FailedWith, Succeeded
 from effactor.programs._names import format_value
@@ -75,7 +76,10 @@ class Trace:
         Returns:
             A line for each record. Characters that `sys.stdout` cannot encode are replaced.
         """
-        return encodable(to_text(self._shown_records(), self._shape))
+        ending = ""
+        if self._is_dry_run and isinstance(self.outcome, Died):
+            ending = f"raises {_with_advice(self.outcome.defect)}"
+        return encodable(to_text(self._shown_records(), self._shape, ending=ending))
 
     def to_mermaid(self) -> str:
         """Draw the trace as a Mermaid sequence diagram.
@@ -135,6 +139,10 @@ class Trace:
 _WIDTH: Final = 120  # of the text and the attributes together
 _LEAST_TEXT: Final = 50  # how much of a long text stays, however many attributes follow
 _VALUE_WIDTH: Final = 60
+_ADVICE_WIDTH: Final = 2_000  # enough for any advice, but a user's message may hold a megabyte
+
+# The starts of the notes that name the failed step or a `named` program. The tree shows both.
+_LOCATION_NOTES: Final = ("in dry_run(program): ", "in '", 'in "')
 
 
 @dataclass(repr=False)
@@ -158,19 +166,30 @@ def with_error_attributes(record: TraceRecord) -> TraceRecord:
     return record
 
 
+def _with_advice(defect: BaseException) -> str:
+    """Describe a defect in one line, with its whole message and the notes that may give advice."""
+    text = format_value(_drawn(defect, _ADVICE_WIDTH), _ADVICE_WIDTH)
+    notes = [
+        one_line(without_shared(note), _ADVICE_WIDTH)
+        for note in notes_of(defect)
+        if not note.startswith(_LOCATION_NOTES)
+    ]
+    return "; ".join([text, *notes])
+
+
 # `Any`, because the result takes the place of an exception.
-def _drawn(error: object) -> Any:
+def _drawn(error: object, width: int = _WIDTH) -> Any:
     raised = error.cause if isinstance(error, HandlerFailed) else error
     if not isinstance(raised, BaseException):
         return error
     values = [f"{name}={format_value(value, _VALUE_WIDTH)}" for name, value in _omitted(raised)]
     # The text of an error with a hidden field is its repr, which has the other fields.
-    values = [value for value in values if value not in format_value(error, _WIDTH)]
+    values = [value for value in values if value not in format_value(error, width)]
     if not values:
         return error
     attributes = f" ({', '.join(values)})"
-    text = format_value(error, max(_LEAST_TEXT, _WIDTH - len(attributes)))
-    return _Drawn(one_line(text + attributes, _WIDTH))
+    text = format_value(error, max(_LEAST_TEXT, width - len(attributes)))
+    return _Drawn(one_line(text + attributes, width))
 
 
 def _omitted(error: BaseException) -> list[tuple[str, object]]:

@@ -81,23 +81,25 @@ def _rows(records: Sequence[TraceRecord], shape: Shape) -> list[_Row]:
     return sorted(rows, key=lambda row: row.position)
 
 
-def to_text(records: Sequence[TraceRecord], shape: Shape = ()) -> str:
+def to_text(records: Sequence[TraceRecord], shape: Shape = (), *, ending: str = "") -> str:
     """Format trace records as a tree, with one line for each record.
 
     Records inside a `named` program or a section of *shape* are nested under its heading. An
     outcome that directly follows its operation is nested under that operation. If only one
     participant acts, it is the tree's root. Otherwise each line starts with the participant.
+
+    *ending*, if given, describes the record of the kind `end`, and is not shortened.
     """
     if not records:
         return "(nothing happened)"
     actors = {record.source for record in records if record.kind not in OUTCOME_KINDS}
     has_one_actor = len(actors) == 1
     title = actors.pop() if has_one_actor else f"{len(records)} records"
-    lines = _tree_lines(_rows(records, shape), with_sources=not has_one_actor)
+    lines = _tree_lines(_rows(records, shape), ending, with_sources=not has_one_actor)
     return "\n".join([one_line(title, TEXT_WIDTH), *_with_branches(lines)])
 
 
-def _tree_lines(rows: Iterable[_Row], *, with_sources: bool) -> list[_TreeLine]:
+def _tree_lines(rows: Iterable[_Row], ending: str, *, with_sources: bool) -> list[_TreeLine]:
     lines: list[_TreeLine] = []
     shown: tuple[_Heading, ...] = ()
     clock = 0.0
@@ -121,6 +123,8 @@ def _tree_lines(rows: Iterable[_Row], *, with_sources: bool) -> list[_TreeLine]:
             if record.kind in OUTCOME_KINDS and record.target != record.source:
                 text += f" to {record.target}"
         text = one_line(text, TEXT_WIDTH)
+        if ending and record.kind == "end":
+            text = ending
         if record.time != clock:
             text += f"   at {seconds(record.time)}"
             clock = record.time

@@ -430,6 +430,12 @@ def test_no_command_creates_tables_or_shows_the_password(
 
 
 @pytest.mark.search
+def test_a_signal_without_a_value_is_confirmed_by_its_name(shop: Shell) -> None:
+    assert lines(shop, "signal shop.db waiting note") == ["sent note"]
+    assert lines(shop, "signal shop.db waiting note 0") == ["sent note: 0"]
+
+
+@pytest.mark.search
 def test_show_prints_steps_waits_and_the_inbox_without_the_code(shop: Shell) -> None:
     assert lines(shop, "signal shop.db waiting note", '"hello"') == ["sent note: 'hello'"]
     shown = lines(shop, "show shop.db waiting")

@@ -47,6 +47,12 @@ def test_the_tour_has_the_files_of_the_readme() -> None:
         assert (TOUR / name).read_text("utf-8") == code
 
 
+def test_the_demo_installs_the_client_without_which_starlette_warns() -> None:
+    makefile = (ROOT / "Makefile").read_text("utf-8")
+    [packages] = re.findall(r"(?m)^demo-tour: PACKAGES = (.*)", makefile)
+    assert "httpx2" in packages.split()
+
+
 @pytest.mark.process
 def test_the_readme_shows_all_that_its_example_prints_on_a_slow_machine(tmp_path: Path) -> None:
     for name in ("shop.py", "try_shop.py"):
@@ -65,6 +71,7 @@ def test_the_demo_runs_each_file_of_the_tour(tmp_path: Path) -> None:
     done = subprocess.run(command, capture_output=True, encoding="utf-8", check=False)
     assert done.returncode == 0, done.stdout + done.stderr
     assert OutputChecker().check_output(STORY, done.stdout, ELLIPSIS | NORMALIZE_WHITESPACE)
+    assert not re.search(r"\d warning", done.stdout)
     assert "came between" in (tmp_path / "race.html").read_text("utf-8")
     imported = {"shop.py", "bank.py", "payouts.py"}
     commands = set(re.findall(r"(?m)^\$ .* (\w+\.py)$", done.stdout))

@@ -93,6 +93,25 @@ def test_tests_with_the_same_count_name_it_once(session: Session) -> None:
     assert counts_in(result) == ["effactor: 2 simulated tests passed in 10 schedules (5 each)"]
 
 
+@pytest.mark.parametrize(("body", "schedules"), [("lose(sim, 4)", 6), ("None", 4)])
+def test_a_test_with_hypothesis_counts_the_schedules_of_all_its_runs(
+    session: Session, body: str, schedules: int
+) -> None:
+    with_worlds = f"""
+from effactor.testing import World, worlds
+from hypothesis import example, given, settings
+
+@settings(max_examples=1, database=None, derandomize=True)
+@given(world=worlds(schedules=3))
+@example(world=World())
+def test_data(world):
+    world.run(lambda sim: {body})
+    world.run(lambda sim: {body})
+"""
+    [line] = counts_in(session(with_worlds))
+    assert line == f"effactor: 1 simulated test passed in {schedules} schedules"
+
+
 def test_a_session_without_simulated_tests_gets_no_line(session: Session) -> None:
     assert counts_in(session("def test_plain(): pass")) == []
 

@@ -338,3 +338,9 @@ def test_a_deadline_is_for_the_test_and_not_for_its_runs(monkeypatch: pytest.Mon
     monkeypatch.setattr(hypothesis_worlds, "perf_counter", lambda: now[0])
     with pytest.raises(DeadlineExceeded, match=r"took (9|10)\d{3}\."):
         test()
+
+
+def test_the_error_for_what_is_no_program_names_the_method_of_the_world() -> None:
+    programs: list[Any] = [3]
+    with pytest.raises(TypeError, match=r"^world\.run_all: programs\[0\] must be a Program"):
+        World().run_all(programs)

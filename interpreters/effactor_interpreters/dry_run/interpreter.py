@@ -17,6 +17,7 @@ from effactor.programs._again import in_rounds
 from effactor.programs._call import call_lister
 from effactor.programs._effects import Effect
 from effactor.programs._errors import Livelock
+from effactor.programs._exits import Died
 from effactor.programs._names import name_of
 from effactor.programs._program import AnyProgram, Handle, Program
 from effactor.programs._structure import on_build, require_program
@@ -69,8 +70,8 @@ def dry_run(
     class, such as `Payments.charge`, stands for that method of every instance, also of subclasses;
     a key for one instance comes first. A key that can match no operation is refused, such as a
     function with `@program`, or the ref of an actor. An answer that is not used is a
-    `RuntimeWarning`, unless it is a mock. Under pytest, the summary names it if no test of the
-    whole suite has used it.
+    `RuntimeWarning`, unless it is a mock or the program ends with a defect. Under pytest, the
+    summary names it if no test of the whole suite has used it.
 
     The values of *answers* can be:
 
@@ -132,7 +133,7 @@ def dry_run(
         if (discard := watcher.first_discard()) is not None:
             raise discard.error()
         check_result(outcome, program)
-        warnings = stubs.warnings(_where())
+        warnings = stubs.warnings(_where(), has_defect=isinstance(outcome, Died))
         warnings.add(operations.warnings)
         report_or_warn(warnings, warnings.refuted)
         recorder.record("end", recorder.path, recorder.path, outcome)

@@ -29,7 +29,7 @@ from effactor_interpreters.testing.options import (
 from effactor_interpreters.testing.regressions import change
 from effactor_interpreters.testing.selection import is_selection
 from effactor_interpreters.testing.server_options import without_passwords
-from effactor_interpreters.testing.session_summary import Finding, collect_hits, finding_of
+from effactor_interpreters.testing.session_summary import Finding, collect_counts, finding_of
 from effactor_interpreters.testing.sim_fixture import (
     asks_for_simulator,
     has_own_mark,
@@ -192,20 +192,22 @@ def pytest_timeout_set_timer(item: pytest.Item, settings: TimeoutSettings) -> No
 def pytest_runtest_call(item: pytest.Item) -> Generator[None, object, object]:
     """Wrap a test that may call the simulator itself, for example with `world.run`.
 
-    Count how often each `sometimes` condition is true in its `world.run` calls. Also prevent the
-    simulator from catching pytest-timeout's exception, and fail a test that has ignored a failed
-    verdict or its world.
+    Count the schedules of its `world.run` calls, and how often each `sometimes` condition is true
+    in them. Also prevent the simulator from catching pytest-timeout's exception, and fail a test
+    that has ignored a failed verdict or its world.
     """
     __tracebackhide__ = True
     remarks = item.stash.get(_REMARKS, Remarks())
     try:
-        with collect_hits() as hits, _timeout_outside_of_runs(item):
+        with collect_counts() as counts, _timeout_outside_of_runs(item):
             result = yield
         remarks.report_complaints()
     finally:
         remarks.complaints.clear()  # a plugin may run a failed test again
-    if hits:
-        item.stash.setdefault(_FINDING, Finding()).hits = dict(hits)
+    if counts.hits:
+        item.stash.setdefault(_FINDING, Finding()).hits = dict(counts.hits)
+    if counts.schedules:
+        item.stash.setdefault(_FINDING, Finding()).schedules = counts.schedules
     return result
 
 

@@ -25,6 +25,7 @@ from effactor._internal.context_managers import contextmanager
 from effactor._internal.reader.usages import drops_result
 from effactor.faults._budget import Faults
 from effactor.programs._program import Program
+from effactor.programs._structure import require_program
 from effactor_interpreters.current_test import (
     Complaint,
     complain_later,
@@ -45,7 +46,7 @@ from effactor_interpreters.simulation.events.in_flight import Delivery
 from effactor_interpreters.simulation.exploration.announcing import AnalysisLines
 from effactor_interpreters.simulation.exploration.explore import failure_of, failure_with_racers
 from effactor_interpreters.simulation.exploration.replay import replay_checked
-from effactor_interpreters.simulation.exploration.search_loop import search
+from effactor_interpreters.simulation.exploration.search_loop import schedule_hash, search
 from effactor_interpreters.simulation.exploration.trials import Trials
 from effactor_interpreters.simulation.reports.explain import text_report
 from effactor_interpreters.simulation.sandbox.call_sites import call_site
@@ -59,7 +60,7 @@ from effactor_interpreters.simulation.scenario.arguments import (
 from effactor_interpreters.simulation.scenario.run import MAX_STEPS, Scenario, SimulatedRun
 from effactor_interpreters.simulation.scenario.simulation import Simulation
 from effactor_interpreters.simulation.strategies.pos import Priorities
-from effactor_interpreters.testing.session_summary import record_hits
+from effactor_interpreters.testing.session_summary import record_hits, record_schedules
 
 MAX_DRAWS: Final = 2000
 """The maximum number of choices that one run draws from Hypothesis.
@@ -241,6 +242,7 @@ class World:
         report_warnings(run.recorded.warnings, run.recorded.refuted_warnings)
         final = getattr(_build_context(), "is_final", False)
         if run.error is None:
+            record_schedules(1)
             self._ran.append(run.token)
             # `sys._getframe` is documented: https://docs.python.org/3/library/sys.html#sys._getframe
             caller = sys._getframe(1)
@@ -281,7 +283,10 @@ class World:
             Their results, in the order of the programs. If programs failed, the first failure in
             that order is raised.
         """
-        listed = list(programs)
+        listed = [
+            require_program("world.run_all", f"programs[{index}]", program)
+            for index, program in enumerate(programs)
+        ]
 
         def run_all(sim: Simulation) -> list[A]:
             return sim.run_all(listed)
@@ -320,7 +325,10 @@ class World:
         examples.check_faults(first, had_chance=found.had_chance_of_fault)
         record_hits(found.hits)
         report_warnings(found.warnings, found.warnings.refuted)
-        return first if found.failing is None else found.failing
+        if found.failing is not None:
+            return found.failing
+        record_schedules(len(found.seen - {schedule_hash(first)}))  # `run` counts the first one
+        return first
 
     def _failure_report(self, trials: Trials, run: SimulatedRun[Any]) -> str:
         # When replaying a token, skip the analysis that reruns the scenario. The user may be in a

@@ -1,7 +1,7 @@
 """The data for pytest's output: progress, findings, and counts of `sometimes` conditions.
 
-`worlds()` records its `sometimes` counts here, and must work without pytest. So this module does
-not import pytest.
+`worlds()` records its counts here, and must work without pytest. So this module does not import
+pytest.
 """
 
 from collections import Counter
@@ -110,16 +110,29 @@ def out_of_reach(findings: Mapping[str, Finding]) -> Iterator[str]:
         )
 
 
-_counts: ContextVar[Counter[str] | None] = ContextVar("hits", default=None)
-"""How often each `sometimes` condition was true in the current test. `collect_hits` sets this
-variable, and `record_hits` adds to it.
+@dataclass
+class WorldCounts:
+    """The totals of all calls of `world.run` in one test.
+
+    Attributes:
+        hits: How often each `sometimes` condition was true, by name.
+        schedules: The sum of the different schedules that each passing call has tried.
+    """
+
+    hits: Counter[str] = field(default_factory=Counter[str])
+    schedules: int = 0
+
+
+_counts: ContextVar[WorldCounts | None] = ContextVar("hits", default=None)
+"""The totals of the current test. `collect_counts` sets this variable, and `record_hits` and
+`record_schedules` add to it.
 """
 
 
 @contextmanager
-def collect_hits() -> Generator[Counter[str]]:
-    """Yield a counter that sums up the `sometimes` counts recorded during the block."""
-    counts = Counter[str]()
+def collect_counts() -> Generator[WorldCounts]:
+    """Yield an object that sums up the counts recorded during the block."""
+    counts = WorldCounts()
     token = _counts.set(counts)
     try:
         yield counts
@@ -128,9 +141,15 @@ def collect_hits() -> Generator[Counter[str]]:
 
 
 def record_hits(hits: Mapping[str, int]) -> None:
-    """Add one run's `sometimes` counts to the test's totals, if inside `collect_hits()`."""
+    """Add one run's `sometimes` counts to the test's totals, if inside `collect_counts()`."""
     if (counts := _counts.get()) is not None:
-        counts.update(hits)
+        counts.hits.update(hits)
+
+
+def record_schedules(schedules: int) -> None:
+    """Add schedules that have passed to the test's totals, if inside `collect_counts()`."""
+    if (counts := _counts.get()) is not None:
+        counts.schedules += schedules
 
 
 QUIET_PERIOD: Final = 3.0
