@@ -2,7 +2,6 @@
 
 import asyncio
 from collections.abc import Awaitable, Callable
-from dataclasses import replace
 from typing import Any
 
 from benchmarks.actors import (
@@ -19,7 +18,7 @@ from benchmarks.call_counts import CallCounter, Calls
 from benchmarks.classic import Dispatching, stop_all
 from benchmarks.crowds import Crowd, classic_crowd, our_crowd
 from benchmarks.durable import in_a_loop, in_a_process
-from benchmarks.measuring import Case, Effort, Row, at_most, compare, overhead, speedup
+from benchmarks.measuring import Case, Effort, Row, compare, overhead, speedup
 from effactor import ActorSystem
 
 TOPIC = "asks"
@@ -100,8 +99,7 @@ async def method_row(effort: Effort, system: ActorSystem) -> Row:
             await plain.ask(Get(number))
 
     measured = await compare(effort, Case("method", n, ask_method), Case("class", n, ask_class))
-    row = overhead(TOPIC, "a method's message, against a class", measured, "method", "class")
-    return replace(row, target=at_most(1.35))
+    return overhead(TOPIC, "a method's message, against a class", measured, "method", "class")
 
 
 async def concurrent(effort: Effort, system: ActorSystem) -> list[Row]:

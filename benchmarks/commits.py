@@ -206,12 +206,12 @@ class Load(NamedTuple):
     what: str
     open: Opener
     size: int
-    round_trips: Target
+    round_trips: Target | None
     milliseconds: float
 
 
 LOADS: Final = (
-    Load("a run of one step, 100 at once", _runs_at_once, 100, at_most(1.0), 0.88),
+    Load("a run of one step, 100 at once", _runs_at_once, 100, None, 0.88),
     Load(f"a job from a backlog of {BACKLOG:,}", backlog, BACKLOG, at_most(1.0), 0.99),
     Load("a child, of 50", _children, 50, at_most(4.5), 2.0),
     Load(

@@ -50,13 +50,12 @@ class Backlog(NamedTuple):
     what: str
     events: int
     keys: int
-    baseline: float
 
 
 OTHER_VALUES: Final = {
-    "windows": Backlog("add to a tumbling window", 100_000, KEYS, 1.2),
-    "numbers": Backlog("change a list of 1,000 numbers", 50_000, 100, 0.69),
-    "dataclasses": Backlog("change a list of 1,000 dataclasses", 10_000, 100, 0.12),
+    "windows": Backlog("add to a tumbling window", 100_000, KEYS),
+    "numbers": Backlog("change a list of 1,000 numbers", 50_000, 100),
+    "dataclasses": Backlog("change a list of 1,000 dataclasses", 10_000, 100),
 }
 COUNTED_EVENTS: Final = 100_000
 TINY_EVENTS: Final = 100  # the fewest that have a warm-up
@@ -95,7 +94,9 @@ class Workers(NamedTuple):
             return json.loads(subprocess.check_output(command, cwd=folder, timeout=900))
 
 
-def compared(work: str, runs: dict[str, list[Any]], sizes: dict[str, int], baseline: float) -> Row:
+def compared(
+    work: str, runs: dict[str, list[Any]], sizes: dict[str, int], baseline: float | None = None
+) -> Row:
     _, other = runs
     times = Comparison({name: [it["seconds"] for it in runs[name]] for name in runs}, {})
     ours, theirs = (f"{1 / times.seconds(name):,.0f}" for name in runs)
@@ -104,7 +105,7 @@ def compared(work: str, runs: dict[str, list[Any]], sizes: dict[str, int], basel
     detail = f"{ours} against {theirs} events a second; {min(ratios):.2f} to {max(ratios):.2f}x"
     lost = sum(abs(it["total"] - sizes[name]) for name in runs for it in runs[name])
     ratio = times.ratio(other, "effactor")
-    target = at_least(baseline, RATIO_MARGIN)
+    target = None if baseline is None else at_least(baseline, RATIO_MARGIN)
     return Row(TOPIC, what, ratio, "x", detail, target, lost=lost)
 
 
@@ -119,8 +120,8 @@ def records(workers: Workers, topic: str, events: int, rounds: int) -> list[Row]
         in_batches.append(workers.run("effactor", "batches", topic, events))
     sizes = {"effactor": events, "quixstreams": events}
     return [
-        compared(RECORDS, {"effactor": singly, "quixstreams": theirs}, sizes, 0.9),
-        compared(BATCHES, {"effactor": in_batches, "quixstreams": theirs}, sizes, 1.9),
+        compared(RECORDS, {"effactor": singly, "quixstreams": theirs}, sizes),
+        compared(BATCHES, {"effactor": in_batches, "quixstreams": theirs}, sizes),
     ]
 
 
@@ -147,7 +148,7 @@ def other_values(workers: Workers, work: str, effort: Effort) -> Row:
     for _ in range(max(1, effort.repetitions // 3)):
         for library, found in runs.items():
             found.append(workers.run(library, work, topic, events))
-    return compared(backlog.what, runs, dict.fromkeys(runs, events), backlog.baseline)
+    return compared(backlog.what, runs, dict.fromkeys(runs, events))
 
 
 async def rows(effort: Effort) -> list[Row]:

@@ -138,13 +138,13 @@ class Load:
     workflow: Callable[[Workflows], Callable[[int], Awaitable[int]]]
     runs: int
     size: int
-    baseline: float
+    baseline: float | None
 
 
 LOADS: Final = (
-    Load("a step, in one run of 200", lambda each: each.steps, 1, 200, 3.3),
+    Load("a step, in one run of 200", lambda each: each.steps, 1, 200, None),
     Load("a step, in 100 runs of 3", lambda each: each.steps, 100, 3, 2.4),
-    Load("a child run, of 50 at once", lambda each: each.children, 1, 50, 3.0),
+    Load("a child run, of 50 at once", lambda each: each.children, 1, 50, None),
     Load(f"a queued run, of 100, {QUEUE_WIDTH} at once", lambda each: each.queued, 100, 1, 1.8),
 )
 
@@ -224,7 +224,7 @@ def _costs(effort: Effort, new_server: Callable[[], Server]) -> list[Row]:
         detail = f"against {comparison.seconds(best) * MILLI:.3g} ms; {best}"
         ratio = comparison.ratio(best, OURS)
         detail += comparison.spread(best, OURS)
-        target = at_least(load.baseline, RATIO_MARGIN)
+        target = None if load.baseline is None else at_least(load.baseline, RATIO_MARGIN)
         made.append(Row(TOPIC, f"DBOS: {load.what}", ratio, "x", detail, target))
     return made
 

@@ -71,8 +71,8 @@ async def idle(server: str, seconds: float) -> list[Row]:
         threads = process.num_threads() - threads_before
     what = f"{IDLE_AGENTS} idle agents"
     return [
-        Row(TOPIC, f"threads of {what}", threads, "threads", "113 without sharing"),
-        Row(TOPIC, f"processor time of {what}", share, "% of a core", "13 without sharing"),
+        Row(TOPIC, f"threads of {what}", threads, "threads", ""),
+        Row(TOPIC, f"processor time of {what}", share, "% of a core", ""),
     ]
 
 

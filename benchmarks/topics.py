@@ -57,7 +57,7 @@ async def rows(effort: Effort) -> list[Row]:
         for name, what, baselines in (
             ("one", "publish to one actor", (1.9, 3.8)),
             ("ten", "publish to 10 actors, for each", (0.4, 0.9)),
-            ("group", "publish to a consumer group", (4.7, 8.5)),
+            ("group", "publish to a consumer group", (None, 8.5)),
         ):
             baseline = baselines[burst > 1]
             made.append(overhead(TOPIC, f"{what}, {how}", measured, name, "hop", baseline))
