@@ -481,7 +481,7 @@ def without_addresses(text: str) -> str:
     return _ADDRESS.sub("", text)
 
 
-class_of: Final[Callable[[object], Any]] = type
+class_of: Final = cast("Callable[[object], Any]", type)
 """`type`, with a result typed as `Any` to avoid pyright's "partially unknown type" errors.
 
 This name can be removed if pyright stops reporting them after an `isinstance` check:

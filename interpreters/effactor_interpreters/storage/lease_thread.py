@@ -104,12 +104,11 @@ class LeaseThread:
 
     # ------------------------------------------------------------ called in the thread
 
-    def spawn(self, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
+    def spawn(self, work: Coroutine[Any, Any, None]) -> None:
         """Run *work* in the background until the thread ends."""
         task = asyncio.create_task(work)
         task.add_done_callback(self._report_defect)
         self._tasks.append(task)
-        return task
 
     async def write[A](
         self, make: Callable[[], Transaction[A]], *, is_one_statement: bool = False
@@ -170,7 +169,7 @@ class LeaseThread:
             loop.close()
 
     async def _serve(self, main: _Main) -> None:
-        self.spawn(main()).add_done_callback(lambda _: self._is_stopped.set())
+        self.spawn(self._stop_after(main))
         await self._is_stopped.wait()
         if self._own_pool is not None:
             self._own_pool.close()
@@ -180,6 +179,12 @@ class LeaseThread:
             await asyncio.wait(tasks)
         if self._own_file is not None:
             await self._own_file.close()
+
+    async def _stop_after(self, main: _Main) -> None:
+        try:
+            await main()
+        finally:
+            self._is_stopped.set()
 
     def _report_defect(self, task: asyncio.Task[None]) -> None:
         if not task.cancelled() and (error := task.exception()) is not None:
