@@ -22,7 +22,7 @@ class Calls(NamedTuple):
     of_built_ins: float
 
     def row(self, topic: str, what: str, baseline: float) -> Row:
-        """Make the row that compares the calls with the count that a page shows."""
+        """Make the row that compares the calls with their *baseline*."""
         detail = f"of Python functions; {self.of_python + self.of_built_ins:,.0f} with built-ins"
         return Row(topic, what, self.of_python, "calls", detail, at_most(baseline, COUNT_MARGIN))
 

@@ -5,7 +5,7 @@ samples taken right after each other hardly does. So every repetition takes one
 sample of each alternative, and what is judged is the median of the repetitions'
 ratios.
 
-A target guards against a regression. It is a *baseline*, the measured figure that a page shows,
+A target guards against a regression. It is a *baseline*, a figure that was measured,
 with the margin for that kind of figure. README.md names the few targets that are fixed limits.
 """
 
