@@ -1,6 +1,7 @@
 """Who may use the mounted page of runs, and what it lets out. The command is in test_command.py."""
 
 import re
+from contextvars import ContextVar
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, override
@@ -213,13 +214,27 @@ async def test_no_action_comes_from_another_origin(
 
 
 async def test_no_get_writes(durable: Durable, monkeypatch: pytest.MonkeyPatch) -> None:
+    # The worker may write at any moment, to release the waiting run. Its task has no request.
+    request = ContextVar("request", default="")
+    writers: set[str] = set()
+    kind = type(sql_engine_of("", durable).database)
+    write = kind.write
+
+    def noted_write(*arguments: Any, **options: Any) -> Any:
+        writers.add(request.get())
+        return write(*arguments, **options)
+
+    monkeypatch.setattr(kind, "write", noted_write)
     async with mounted(durable) as web:
         form = await waiting_form(durable, web)
-        with monkeypatch.context() as patch:
-            patch.delattr(type(sql_engine_of("", durable).database), "write")
-            for path in PATHS:
+        for path in PATHS:
+            with request.set(f"GET {path}"):
                 await web.get(path, params=form | {"id": "a"}, headers=OWN_ORIGIN)
-    await assert_no_signal_has_come(durable)
+        with request.set("POST"):
+            await web.post("signal?id=a", data=form | {"value": "1"}, headers=OWN_ORIGIN)
+    assert writers - {""} == {"POST"}
+    await durable.signal("a", "approved", 2)
+    assert await durable.result("a") == [1, 2]
 
 
 async def test_each_answer_forbids_scripts_other_hosts_and_framing(durable: Durable) -> None:
