@@ -45,7 +45,7 @@ EXCEPTIONS: Final = {
         steps.extend stock table.column team_id teams test_settings.py wallet.balance
         Counter.add Device.report Device.silence Seat.hold Subclass.add buy counter.ask ref.add
         self.silence Stock1 YourActor.start Cart.clear Files.delete LogIn Stock.take load_stats
-        on_startd shop.Order.total shop.orders.Cart.add shop Folder
+        on_startd shop.Order.total shop.orders.Cart.add shop Folder key.decode stream.group_by
     """,
     "of a library that this test cannot import": """
         Agent.run AsyncToSync.executors AwareDatetime BuildContext.is_final ClientResponseError
@@ -65,6 +65,7 @@ EXCEPTIONS: Final = {
         sqlite_sequence stale_possible_simple_keys start_blocking_portal try_issubclass
         wsgi_app CancelScope TimerContext FinishReason _llm_type with_structured_output BaseModel
         add_representer analyze_scalar create_generic_submodel redis.asyncio.Redis
+        serialized_rollback
     """,
     "in the upstream source to which a comment links": """
         HasAnyType SET_LOCKTAG_INT64 Struct_vectorcall _isOverlappingOverload _load_unlocked
@@ -98,7 +99,7 @@ EXCEPTIONS: Final = {
         rd_kafka_ListOffsets_response_merge rd_kafka_txn_require_states0 reportInvalidTypeVarUse
         rest_for_one search_path to_regclass traceparent validateOffsetCommit yes
         client_connection_check_interval epoll pg_stat_activity pyc
-        idle_in_transaction_session_timeout
+        idle_in_transaction_session_timeout pg_signal_backend
         effactor_rounds.items_at_end effactor_service effactor_signal_keys
         effactor_channels_by_expiry exception.type Traceparent
         hourly daily midnight weekly monthly yearly annually reboot
