@@ -28,7 +28,7 @@ from benchmarks.memory import resident
 
 TOPIC = "others"
 
-ASK_BASELINES: Final = {"pykka": 24, "xoscar": 2.0}
+ASK_BASELINES: Final = {"pykka": None, "xoscar": 2.0}  # Pykka's time is that of waking a thread
 MEMORY_BASELINES: Final = {"pykka": 45, "xoscar": 3.5}
 BLOCKING_BASELINES: Final = {"ask_threadsafe": 1.6, "block_on": 1.9}
 
