@@ -8,13 +8,22 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 import pytest
-from releases.versions import FORMAT_6, FORMAT_7, OLDEST, ROOT, VERSION, code_of, environment_for
+from releases.versions import (
+    FORMAT_6,
+    FORMAT_7,
+    FORMAT_8,
+    OLDEST,
+    ROOT,
+    VERSION,
+    code_of,
+    environment_for,
+)
 
 from effactor_interpreters.durable.records import formats
 from effactor_interpreters.storage import schema
 
 PAGE: Final = ROOT / "docs/storage/upgrades.md"
-COMMITS: Final = {"0.2": FORMAT_7, "0.1": FORMAT_6, "before 0.1": OLDEST}
+COMMITS: Final = {"0.3": FORMAT_8, "0.2": FORMAT_7, "0.1": FORMAT_6, "before 0.1": OLDEST}
 
 # The word before it tells an unknown commit from an id or a key. A link to the source of another
 # project has a slash there.

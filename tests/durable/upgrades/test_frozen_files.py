@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 from releases.frozen import JOURNALS, LIST, MIGRATIONS, FrozenFiles
-from releases.versions import FORMAT_6, FORMAT_7, OLDEST, ROOT, code_of
+from releases.versions import FORMAT_6, FORMAT_7, FORMAT_8, OLDEST, ROOT, code_of
 
 FIRST_MIGRATION = f"{MIGRATIONS}/0001_initial.sql"
 
@@ -35,10 +35,11 @@ def test_the_first_files_are_those_of_their_commits(
 
 
 @pytest.mark.process
-def test_the_samples_and_migrations_of_format_7_are_those_of_its_commit(
-    tmp_path_factory: pytest.TempPathFactory,
+@pytest.mark.parametrize("commit", [FORMAT_7, FORMAT_8])
+def test_the_samples_and_migrations_of_a_later_format_are_those_of_its_commit(
+    commit: str, tmp_path_factory: pytest.TempPathFactory
 ) -> None:
-    released = code_of(FORMAT_7, tmp_path_factory.getbasetemp())
+    released = code_of(commit, tmp_path_factory.getbasetemp())
     assert FrozenFiles(released).not_frozen() == []
     # Another test compares each file with its digest in this list.
     assert (ROOT / LIST).read_text("utf-8").startswith((released / LIST).read_text("utf-8"))

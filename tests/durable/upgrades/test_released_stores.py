@@ -37,7 +37,7 @@ from releases.stored_names import (
     found_in_sqlite,
     found_on_temporal,
 )
-from releases.versions import FORMAT_6, FORMAT_7, OLDEST, code_of, environment_for
+from releases.versions import FORMAT_6, FORMAT_7, FORMAT_8, OLDEST, code_of, environment_for
 from temporal_node import TemporalNode
 from temporal_servers import replay_histories
 
@@ -106,7 +106,8 @@ asyncio.run(begin(Stores(*sys.argv[1:])))
 
 
 @pytest.mark.parametrize(
-    ("commit", "samples"), [(OLDEST, OLDEST), (FORMAT_6, "0.1.0"), (FORMAT_7, "inboxes")]
+    ("commit", "samples"),
+    [(OLDEST, OLDEST), (FORMAT_6, "0.1.0"), (FORMAT_7, "inboxes"), (FORMAT_8, "format-8")],
 )
 def test_a_service_continues_on_temporal(
     commit: str,

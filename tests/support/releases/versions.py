@@ -16,9 +16,11 @@ FORMAT_6: Final = "0cfd336ad"
 """Version 0.1, which defines format 6. Its samples are called "0.1.0"."""
 FORMAT_7: Final = "c4f140cba"
 """Version 0.2, which defines format 7. Its samples are called "format-7" and "inboxes"."""
+FORMAT_8: Final = "5fc4ec7d8"
+"""Version 0.3, which defines format 8. Its samples are called "format-8"."""
 OLDEST: Final = "d51329ad0"
 """The oldest commit whose stores still open. Its samples have its name."""
-PREVIOUS: Final = FORMAT_7
+PREVIOUS: Final = FORMAT_8
 """The last commit before the latest change to what we store."""
 
 # In a hook of git, these would send the commands for a scratch repository to the real one.
