@@ -494,8 +494,11 @@ class Sample(NamedTuple):
     module: ModuleType
 
 
-def sample_of(seed, module=None):
-    """Return the sample of a seed, defined in *module*, or else in a new one of `sys.modules`."""
+def sample_of(seed, module=None, *, others=0):
+    """Return the sample of a seed, defined in *module*, or else in a new one of `sys.modules`.
+
+    With *others*, the module also has the list `OTHERS`, with that many more values of its type.
+    """
     if module is None:
         module = sys.modules[f"sample_{seed}"] = ModuleType(f"sample_{seed}")
     draw = random.Random(seed)
@@ -508,15 +511,17 @@ def sample_of(seed, module=None):
         if draw.random() < 0.15:
             kind = writer.alias(1, False, of=kind)
         ending = f"Declared = {kind.annotation}\ndef make():\n    return {kind.value()}\n"
+        if others:
+            ending += f"OTHERS = [{', '.join(kind.value() for _ in range(others))}]\n"
         source = "\n".join([*writer.definitions, ending])
         if is_valid(source, module):
             return Sample(seed, source, frozenset(writer.traits), module)
 
 
-def samples(seeds):
+def samples(seeds, *, others=0):
     """Yield the sample of each seed, and forget its module before the next one."""
     for seed in seeds:
-        yield sample_of(seed)
+        yield sample_of(seed, others=others)
         del sys.modules[f"sample_{seed}"]
 
 
