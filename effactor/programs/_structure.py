@@ -412,6 +412,23 @@ def _map_field(value: Any, replace: Callable[[Any], Any], *, is_field: bool = Tr
     return replace(value)
 
 
+def with_leaves[N](root: N, replace: Callable[[object, object], object]) -> N:
+    """Copy a tree, with `replace(node, leaf)` in place of each value that is no node."""
+    copies: dict[int, Any] = {}
+
+    def copy_of(node: object, leaf: object) -> object:
+        return copies[id(leaf)] if isinstance(leaf, ProgramNode) else replace(node, leaf)
+
+    for node in _children_first(root):
+        state = {
+            name: _map_field(value, functools.partial(copy_of, node))
+            for name, value in fields(node)
+        }
+        copies[id(node)] = rebuild([(type(node), state)])
+    copy: N = copies[id(root)]
+    return copy
+
+
 def rebuild(entries: list[tuple[Any, dict[str, Any]]]) -> object:
     """Unpickle a program from the flat list of `(class, fields)` pairs that `__reduce__` made."""
     nodes: list[object] = []

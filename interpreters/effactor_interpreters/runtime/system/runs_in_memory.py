@@ -3,8 +3,10 @@
 Invariants:
 
 * An id stands for one call, until the table forgets it. The table has all unfinished runs, and the
-  latest `REMEMBERED_RUNS` ended ones.
-* A signal that `signal` has accepted is received by the run that it names, or is a dead letter.
+  latest `REMEMBERED_RUNS` ended ones with a chosen id. Apart from those it has as many with a
+  generated id, so that a fan-out cannot make it forget an order.
+* A signal that `signal` has accepted is received by the run that it names, or is a dead letter, or
+  has the wrong type. Then it is logged, and its key is free again.
 * A failure reaches somebody who waits for it, or the log.
 * A run inherits the application's context variables, and none of effactor's. So it is no part of
   the step or the handler that has started it.
@@ -14,22 +16,19 @@ treat it like any other branch. Under plain `run_free`, a child has no id of its
 """
 
 from asyncio import Future
-from collections import OrderedDict, deque
+from collections import deque
 from collections.abc import Sequence
-from contextlib import suppress
 from functools import partial
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast, final, override
+from typing import TYPE_CHECKING, Any, Final, final, override
 
-from effactor._internal.lazy_annotations import cached_signature
 from effactor._internal.quoting import quoted
-from effactor._steps.scopes import current_scope
 from effactor.actors._errors import ActorStopped, MailboxFull
 from effactor.programs._again import Again, in_rounds
 from effactor.programs._errors import RunCancelled
 from effactor.programs._exits import Died, Exit, Interrupted, Succeeded
 from effactor.programs._names import name_of
-from effactor.programs._program import AnyProgram, Block, Handle, Program
+from effactor.programs._program import AnyProgram, Program
 from effactor.programs._runs import (
     FAILED_BEFORE,
     RunChild,
@@ -37,13 +36,10 @@ from effactor.programs._runs import (
     check_run_id,
     check_signal_arguments,
     id_taken_error,
-    other_call_error,
-    other_start_error,
     run_ended_error,
     used_key_error,
 )
 from effactor.programs._structure import require_program
-from effactor.topics._errors import Unencodable, unencodable_as
 from effactor_interpreters.fibers.context.variables import using_values
 from effactor_interpreters.fibers.coordination import RunSignals
 from effactor_interpreters.fibers.diagnosis.discarded_programs import check_result
@@ -54,7 +50,6 @@ from effactor_interpreters.fibers.in_place import in_place
 from effactor_interpreters.fibers.scopes import AmongHandlers
 from effactor_interpreters.fibers.synchronous import error_of
 from effactor_interpreters.runtime.lifecycle.finishing_runs import FinishingRuns
-from effactor_interpreters.runtime.persistence.encoding import encoding_of
 from effactor_interpreters.runtime.state.chosen_ids import InternalId
 from effactor_interpreters.runtime.state.dead_letters import UNREAD
 from effactor_interpreters.runtime.state.held_sends import held_sends
@@ -65,34 +60,15 @@ from effactor_interpreters.runtime.state.runs import (
     path_of_run,
     result_for_caller,
 )
+from effactor_interpreters.runtime.system.run_contents import RunContent
 from effactor_interpreters.runtime.turns.run_queue import TELL_THRESHOLD
 
 if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.system import System
 
-REMEMBERED_RUNS: Final = 10_000
+REMEMBERED_RUNS: Final = 10_000  # with chosen ids, and as many with generated ids
 REMEMBERED_KEYS: Final = 10_000  # for each run
 MAX_UNREAD_SIGNALS: Final = 10_000  # for each run
-
-
-class _Content(NamedTuple):
-    """What an id stands for.
-
-    Attributes:
-        name: The name of the workflow.
-        compared: The digest of a call, or else the program itself.
-        handlers: The tables of the `handle` calls around the program.
-    """
-
-    name: str
-    compared: object
-    handlers: tuple[object, ...]
-
-    def matches(self, other: _Content) -> bool:
-        """Compare as `Durable` does, which takes a call with or without its handlers."""
-        if self.handlers and other.handlers and self.handlers != other.handlers:
-            return False
-        return self.compared == other.compared
 
 
 @final
@@ -101,18 +77,18 @@ class _Run:
 
     Attributes:
         fiber: None once the run has ended, so that an ended run keeps only its outcome alive.
-        names_by_key: The name of the signal that has used each key, oldest first.
+        signals: They outlast the run, because it must still recognize their keys.
         waiters: The calls of `result` that wait.
     """
 
-    __slots__ = ("_traceback", "content", "fiber", "id", "names_by_key", "outcome", "waiters")
+    __slots__ = ("_traceback", "content", "fiber", "id", "outcome", "signals", "waiters")
 
-    def __init__(self, run_id: str, content: _Content, fiber: Fiber[Sender]) -> None:
+    def __init__(self, run_id: str, content: RunContent, fiber: Fiber[Sender]) -> None:
         self.id: Final = run_id
         self.content: Final = content
         self.fiber: Fiber[Sender] | None = fiber
         self.outcome: Exit[Any, Any] | None = None
-        self.names_by_key: OrderedDict[str, str] = OrderedDict()
+        self.signals: Final = RunSignals(run_id)
         self.waiters: dict[Future[None], None] = {}
         self._traceback: TracebackType | None = None
 
@@ -153,9 +129,11 @@ class RunTable(Part):
         self.public: Final = RunsInMemory(system, self)
         self.by_id: dict[str, _Run] = {}
         self._system = system
-        self._ended: deque[str] = deque()  # oldest first
+        # The ids of the ended runs, oldest first.
+        self._ended_chosen: deque[str] = deque()
+        self._ended_generated: deque[str] = deque()
 
-    def begin(self, run_id: str, content: _Content, program: AnyProgram) -> _Run:
+    def begin(self, run_id: str, content: RunContent, program: AnyProgram) -> _Run:
         """Add a run under a new id, and schedule its first turn."""
         system = self._system
         context = system.context_with_current_values()
@@ -171,10 +149,10 @@ class RunTable(Part):
         owner.begin_in_background(run_id, context)
         return run
 
-    def add(self, run_id: str, content: _Content, fiber: Fiber[Sender]) -> _Run:
+    def add(self, run_id: str, content: RunContent, fiber: Fiber[Sender]) -> _Run:
         """Give a new id to a fiber that has not begun."""
-        fiber.signals = RunSignals(run_id)
         run = _Run(run_id, content, fiber)
+        fiber.signals = run.signals
         self.by_id[run_id] = run
         return run
 
@@ -201,20 +179,20 @@ class RunTable(Part):
     def end(self, run: _Run, outcome: Exit[Any, Any]) -> None:
         """Keep the outcome, wake those who wait for it, and forget the oldest ended run."""
         system = self._system
-        signals = None if run.fiber is None else run.fiber.signals
-        if signals is None:
+        if run.fiber is None:
             return
         run.fiber = None
         run.outcome = outcome
-        for name, value in signals.take_unread():
+        for name, value in run.signals.take_unread():
             reason = f"the run has ended without receiving the signal {quoted(name)}"
             system.dead_letter(value, _full_path(system, run.id), reason, UNREAD)
         for waiter in run.waiters:
             if not waiter.done():
                 waiter.set_result(None)
-        self._ended.append(run.id)
-        if len(self._ended) > REMEMBERED_RUNS:
-            del self.by_id[self._ended.popleft()]
+        ended = self._ended_chosen if run.content.is_id_chosen else self._ended_generated
+        ended.append(run.id)
+        if len(ended) > REMEMBERED_RUNS:
+            del self.by_id[ended.popleft()]
 
     @override
     def on_closed(self) -> None:
@@ -250,18 +228,12 @@ class RunsInMemory:
             raise ActorStopped(f"/{system.name}", None, reason)
         if (finishing := system.parts.find(FinishingRuns)) is not None:
             finishing.check_accepts_run()
-        content = _content_of(where, system, program, is_compared=True)
         run = self._table.by_id.get(run_id)
         if run is None:
+            content = RunContent(where, system, program, is_compared=True)
             return self._table.begin(run_id, content, in_rounds(program))
-        if run.content.matches(content):
-            return run
-        if run.content.compared != content.compared:
-            raise other_start_error(where, run_id, run.content.name, content.name)
-        raise ValueError(
-            f"{where}: the id {quoted(run_id)} belongs to {content.name} with other effect "
-            "handlers; call handle(...) once and keep its result, or use another id"
-        )
+        run.content.check_repetition(where, system, run_id, program)
+        return run
 
     async def signal(
         self,
@@ -274,21 +246,19 @@ class RunsInMemory:
         check_signal_arguments(id, name, key)
         system = self._system
         run = self._find("signal", id)
-        if key is not None and key in run.names_by_key:
-            if run.names_by_key[key] != name:
+        signals = run.signals
+        if key is not None and key in signals.by_key:
+            if signals.by_key[key].name != name:
                 raise used_key_error(id, name, key)
             return
-        signals = None if run.fiber is None else run.fiber.signals
-        if signals is None:
+        if run.fiber is None:
             raise run_ended_error(id)
         if not signals.has_room(MAX_UNREAD_SIGNALS):
             raise MailboxFull(_full_path(system, id), value, MAX_UNREAD_SIGNALS)
-        if key is not None:
-            run.names_by_key[key] = name
-            if len(run.names_by_key) > REMEMBERED_KEYS:
-                run.names_by_key.popitem(last=False)
         system.world.observer.on_signal_sent(system, id, name)
-        signals.send(name, value)
+        signals.send(name, value, key)
+        if len(signals.by_key) > REMEMBERED_KEYS:
+            signals.by_key.popitem(last=False)
         await self._yield_now_and_then()
 
     async def cancel(self, id: str) -> bool:  # noqa: A002
@@ -323,36 +293,6 @@ def _full_path(system: System, run_id: str) -> str:
     return f"/{system.name}{path_of_run(run_id)}"
 
 
-def _content_of(where: str, system: System, program: AnyProgram, *, is_compared: bool) -> _Content:
-    """Return what identifies *program*. If it *is_compared*, refuse a call too large for that."""
-    name = name_of(program)
-    call = program
-    handlers: tuple[object, ...] = ()
-    while isinstance(call, Handle):
-        handlers += (call.table,)
-        call = call.source
-    if not isinstance(call, Block):
-        return _Content(name, program, handlers)
-    arguments: object = [call.args, call.kwargs]
-    with suppress(TypeError):  # if the arguments do not fit, the run itself reports that
-        function = cast("Any", call.function).function
-        bound = cached_signature(function).bind(*call.args, **call.kwargs)
-        bound.apply_defaults()
-        arguments = dict(bound.arguments)
-    scope = current_scope.get()
-    refuses_too_large = scope is None or scope.work.refuses_too_large_calls
-    try:
-        digest = encoding_of(system).values.loose_digest(
-            [name, arguments],
-            with_owners=True,
-            refuses_too_large=is_compared and refuses_too_large,
-        )
-    except Unencodable as error:
-        subject = f"{where}: the call of {name}"
-        raise unencodable_as(subject, subject, error.reason) from None
-    return _Content(name, digest, handlers)
-
-
 # ------------------------------------------------------------ the operations of programs
 
 
@@ -377,13 +317,14 @@ def start_independent(operation: StartIndependent[str], fiber: Fiber[Sender]) ->
         )
         raise ActorStopped(f"/{system.name}", None, reason)
     table = table_of_runs(system)
-    content = _content_of("free_start", system, operation.call, is_compared=bool(operation.id))
-    if run_id not in table.by_id:
-        # Like a fork, the new run inherits the effect handlers of the program that starts it.
-        program = AmongHandlers(in_rounds(operation.call), fiber.effects, fiber.table)
-        table.begin(run_id, content, program)
-    elif not table.by_id[run_id].content.matches(content):
-        raise other_call_error(run_id)
+    call = operation.call
+    if run_id in table.by_id:
+        table.by_id[run_id].content.check_repetition("free_start", system, run_id, call)
+        return run_id
+    is_chosen = bool(operation.id)
+    content = RunContent("free_start", system, call, is_compared=is_chosen, is_id_chosen=is_chosen)
+    # Like a fork, the new run inherits the effect handlers of the program that starts it.
+    table.begin(run_id, content, AmongHandlers(in_rounds(call), fiber.effects, fiber.table))
     return run_id
 
 
@@ -401,7 +342,7 @@ def run_child(operation: RunChild[Any, Any], fiber: Fiber[Sender]) -> object:
     elif operation.id in table.by_id:
         raise id_taken_error(operation.id)
     else:
-        content = _content_of("free_run_child", system, operation.call, is_compared=False)
+        content = RunContent("free_run_child", system, operation.call, is_compared=False)
         run = table.add(operation.id, content, child)
     wait = _ChildWait(fiber, child, run)
     child.begin()

@@ -15,10 +15,13 @@ digest is compared, a value with such messages gets one more part after a plus s
 string that names those classes. A digest without that part matches by the rest.
 
 The strings of formats 6 and 7 must stay as they are, so they leave out some things that we store:
-the arguments of a generic model, the class of a fixed zone, the name of a sentinel, and the value
-of a member from `_missing_`. For the same reason, a string that becomes a key, such as that of a
-checkpoint or of a branch, has only the class of a `frozendict`. And pydantic's serializer covers a
-field with a `frozendict`.
+the arguments of a generic model, the class of a fixed zone, the private attributes of a model, the
+name of a sentinel, and the value of a member from `_missing_`. For the same reason, a string has
+only the class of a `frozendict` that is in an exception, or if it becomes a key, such as that of a
+checkpoint or of a branch. And pydantic's serializer covers a field with a `frozendict`.
+
+An *exact* string has the name of each sentinel, the value of each such member, and the entries of
+each `frozendict`. It tells apart the checkpoints of a step, and is stored too.
 
 A value of a registered type is represented by its encoding. We encode it twice, and if the results
 differ, as with encryption, the string contains only its class.
@@ -35,9 +38,10 @@ import sys
 from collections import Counter, defaultdict
 from collections.abc import Callable
 from datetime import datetime, time
-from enum import Enum
+from enum import Enum, Flag
 from functools import cached_property, lru_cache, partial
 from hashlib import blake2b
+from operator import itemgetter
 from types import BuiltinMethodType, GenericAlias, MethodType, ModuleType
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
 
@@ -46,7 +50,7 @@ from effactor._internal.exception_parts import take_apart
 from effactor._internal.fields import fields, names_of
 from effactor._internal.quoting import class_of
 from effactor._internal.sizes import SHORTEST_REPEATED_TEXT
-from effactor._internal.standard_types import FROZENDICT
+from effactor._internal.standard_types import FROZENDICT, SENTINEL
 from effactor._internal.subclasses import BuiltinBase, as_builtin_value
 from effactor.actors._methods import is_method_message
 from effactor.actors._run_inbox import RunInbox
@@ -92,8 +96,12 @@ class Digester:
         varying: The names of the types and fields whose encoding differs between calls.
         unloaded: The stored names of the classes that the string needs, and that are not loaded.
         has_methods: Whether the value contains the message of an `@actormethod`.
+        is_coarse: Whether values with this string may have different exact strings. All values with
+            one string have the same answer.
         too_large: Why the string has only the class of the value, or "".
         size: The characters written, where a part counts once for each level that it is in.
+        left_out: If the caller has passed a list, it gets the parts whose content is missing from
+            the string. Equal values have their parts in the same order.
     """
 
     def __init__(
@@ -104,7 +112,10 @@ class Digester:
         names_owners: bool = False,
         rewrite: Callable[[str], str] | None = None,
         is_key: bool = False,
+        is_exact: bool = False,
+        left_out: list[object] | None = None,
     ) -> None:
+        self.left_out: Final = left_out
         self._forget_findings()
         self.too_large: str = ""
         self.size: int = 0
@@ -113,6 +124,7 @@ class Digester:
         self._keeps_defaults = keeps_defaults
         self._rewrite = rewrite
         self._is_key = is_key
+        self._is_exact = is_exact
         self._frozendict_count = 0
         self._vocabulary = vocabulary
         self._shared_names = vocabulary.shared.names_by_id
@@ -123,6 +135,7 @@ class Digester:
 
     def _forget_findings(self) -> None:
         self.has_methods: bool = False
+        self.is_coarse: bool = False
         self.uncovered: list[str] = []
         self.has_inbox: bool = False
         self.defaulted: set[str] = set()
@@ -136,6 +149,8 @@ class Digester:
             return self._text(value)
         except _TooLarge:
             self._forget_findings()
+            if self.left_out is not None:
+                self.left_out.clear()
             return f"<{self._name(class_of(value))}>"
 
     def _text(self, value: Any) -> str:
@@ -161,6 +176,8 @@ class Digester:
         enclosing = self._enclosing
         if identity in enclosing or len(enclosing) > MAX_DEPTH:
             self.uncovered.append(f"a value that contains itself, or has over {MAX_DEPTH} levels,")
+            if identity not in enclosing:
+                self._leave_out(value)
             return "..."
         enclosing.add(identity)
         try:
@@ -182,14 +199,27 @@ class Digester:
 
     def _opaque(self, value: object) -> str:
         self.uncovered.append(f"a {type(value).__name__}")
+        self._leave_out(value)
         self.has_inbox |= type(value) is RunInbox
         return f"<{self._name(type(value))}>"
+
+    def _leave_out(self, part: object) -> None:
+        if self.left_out is not None:
+            self.left_out.append(part)
+
+    def _rank(self, key: object) -> tuple[str, int]:
+        """Order the keys of a dict or a set, so that equal ones fill `left_out` alike."""
+        text = repr(key) if type(key) is str else Digester(self._vocabulary).text(key)
+        return text, hash(key)
 
     def _sequence(self, items: Any) -> str:
         return f"{type(items).__name__}({','.join(map(self._text, items))})"
 
     def _mapping(self, entries: Any) -> str:
-        pairs = [f"tuple({self._text(key)},{self._text(item)})" for key, item in entries.items()]
+        items = entries.items()
+        if self.left_out is not None:
+            items = sorted(items, key=lambda entry: self._rank(entry[0]))
+        pairs = [f"tuple({self._text(key)},{self._text(item)})" for key, item in items]
         return f"{type(entries).__name__}({','.join(sorted(pairs))})"
 
     def _frozendict(self, entries: Any) -> str:
@@ -197,13 +227,29 @@ class Digester:
         if conversion is not None:
             return self._registered(entries, conversion)
         self._frozendict_count += 1
-        return self._opaque(entries) if self._is_key else self._mapping(entries)
+        if self._is_exact or not self._is_key:
+            return self._mapping(entries)
+        self.is_coarse = True
+        return self._opaque(entries)
+
+    def _sentinel(self, name: str) -> str:
+        self.is_coarse = True
+        return f"sentinel({name!a})" if self._is_exact else "unset(None)"
+
+    def _member_of_open_enum(self, member: Enum, class_name: str) -> str:
+        """Return the string for a member of an enum whose `_missing_` may make further members."""
+        self.is_coarse = True
+        name = member_name(member)
+        if self._is_exact and type(member).__members__.get(name) is not member:
+            return f"{class_name}.{name}({self._text(member._value_)})"
+        return f"{class_name}.{name}"
 
     def _clock(self, value: datetime | time) -> str:
         return f"{type(value).__name__}({self._text(simplify_clock(value, marks_pydantic=False))})"
 
     def _set(self, items: Any) -> str:
-        return f"{type(items).__name__}({','.join(sorted(map(self._text, items)))})"
+        members = items if self.left_out is None else sorted(items, key=self._rank)
+        return f"{type(items).__name__}({','.join(sorted(map(self._text, members)))})"
 
     def _simplified(self, value: object, form: Form) -> str:
         return f"{form.tag}({self._text(form.simplify(value))})"
@@ -213,6 +259,7 @@ class Digester:
         encoded = self._text(conversion.encode(value))
         if encoded != self._text(conversion.encode(value)):
             self.varying.append(cls.__name__)
+            self._leave_out(value)
             return f"<{self._name(cls)}>"
         return f"{self._name(cls)}({encoded})"
 
@@ -220,7 +267,7 @@ class Digester:
         type_name = value.__omission__.type_name
         part = value.__unloaded__
         if part is not None and part.class_name == SENTINEL_FORM.tag:
-            return self._text(NO_DEFAULT)  # all sentinels have one string
+            return self._sentinel(str(part.data).rpartition(":")[2])
         if part is not None and isinstance(part.data, str):
             return f"{type_name}.{part.data}"
         if part is not None:
@@ -252,6 +299,8 @@ class Digester:
         self, value: object, field_values: list[tuple[str, object]], described: _ClassWithFields
     ) -> str:
         cls = described.cls
+        if self.left_out is not None:  # a model's extras and an error's attributes have any order
+            field_values = sorted(field_values, key=itemgetter(0))
         if described.has_serializer:
             texts = {name: self._field(value, name, content) for name, content in field_values}
         else:
@@ -262,7 +311,9 @@ class Digester:
             class_name = self._name(cls)
             self.has_methods = True
         if not self._keeps_defaults:
-            for default in described.defaults_among(field_texts, is_key=self._is_key):
+            for default in described.defaults_among(
+                field_texts, is_key=self._is_key, is_exact=self._is_exact
+            ):
                 field_texts.remove(default)
                 self.defaulted.add(f"{class_name}.{default.partition('=')[0]}")
         return f"{class_name}({','.join(sorted(field_texts))})"
@@ -271,8 +322,10 @@ class Digester:
         """Return the string for a field, which pydantic's serializer may have to cover."""
         uncovered_before = len(self.uncovered)
         frozendicts_before = self._frozendict_count
+        left_out_before = 0 if self.left_out is None else len(self.left_out)
         text = self._text(content)
-        if len(self.uncovered) > uncovered_before or self._frozendict_count > frozendicts_before:
+        has_frozendict = self._frozendict_count > frozendicts_before and not self._is_exact
+        if len(self.uncovered) > uncovered_before or has_frozendict:
             origin = origin_of(class_of(owner))
             serialized = models.serialized_field(owner, name, origin)
             if serialized is not None:
@@ -280,6 +333,8 @@ class Digester:
                     self.varying.append(f"{type(owner).__name__}.{name}")
                     return text
                 del self.uncovered[uncovered_before:]
+                if self.left_out is not None:
+                    del self.left_out[left_out_before:]
                 return serialized
         return text
 
@@ -329,8 +384,10 @@ class Digester:
             return self._opaque(value)
         if value.__name__ == "<lambda>":
             self.uncovered.append("a lambda")
+            self._leave_out(value)
         elif getattr(value, "__closure__", None) and "<locals>" in value.__qualname__:
             self.uncovered.append(f"the closure {value.__name__}")
+            self._leave_out(value)
         return f"{value.__name__}()"
 
 
@@ -349,6 +406,8 @@ def _describer_of(vocabulary: Vocabulary, cls: Any) -> Describe:
         return lambda _digester, topic: f"topic({topic.name!a})"
     if issubclass(cls, Enum):
         name = vocabulary.classes.short_name(cls)
+        if any("_missing_" in vars(base) for base in cls.__mro__ if base not in {Enum, Flag}):
+            return partial(Digester._member_of_open_enum, class_name=name)
         return lambda _digester, member: f"{name}.{member_name(member)}"
     layout = layout_of(cls)
     is_exception = layout is not None and issubclass(cls, BaseException)
@@ -368,6 +427,7 @@ _DESCRIBERS: Final[dict[type[Any], Describe]] = {
     **dict.fromkeys([set, frozenset], Digester._set),
     **dict.fromkeys([datetime, time], Digester._clock),
     **({} if FROZENDICT is None else {FROZENDICT: Digester._frozendict}),
+    **({} if SENTINEL is None else {SENTINEL: lambda self, value: self._sentinel(value.__name__)}),
     Omitted: Digester._placeholder,
 }
 
@@ -386,22 +446,30 @@ class _ClassWithFields:
 
     @cached_property
     def _default_texts(self) -> frozenset[str]:
-        return _default_texts(self._vocabulary, self.cls, is_key=False)
+        return _default_texts(self._vocabulary, self.cls)
 
     @cached_property
     def _default_texts_in_keys(self) -> frozenset[str]:
         return _default_texts(self._vocabulary, self.cls, is_key=True)
 
-    def defaults_among(self, field_texts: set[str], *, is_key: bool) -> set[str]:
+    @cached_property
+    def _exact_default_texts(self) -> frozenset[str]:
+        return _default_texts(self._vocabulary, self.cls, is_exact=True)
+
+    def defaults_among(self, field_texts: set[str], *, is_key: bool, is_exact: bool) -> set[str]:
         """Return those `name=value` strings whose value is the field's default."""
         if self._original is None:
+            if is_exact:
+                return field_texts & self._exact_default_texts
             return field_texts & (self._default_texts_in_keys if is_key else self._default_texts)
         # A substitute does not know the defaults, but only which fields were stored as defaults.
         defaulted = self._original.defaulted
         return {text for text in field_texts if text.partition("=")[0] in defaulted}
 
 
-def _default_texts(vocabulary: Vocabulary, cls: Any, *, is_key: bool) -> frozenset[str]:
+def _default_texts(
+    vocabulary: Vocabulary, cls: Any, *, is_key: bool = False, is_exact: bool = False
+) -> frozenset[str]:
     """Return `name=default` strings for the fields of *cls* that have a constant default.
 
     Comparing these strings avoids calling the user's `__eq__`.
@@ -409,7 +477,8 @@ def _default_texts(vocabulary: Vocabulary, cls: Any, *, is_key: bool) -> frozens
     if declared_fields(cls) is None:
         return frozenset()
     defaults = constant_defaults(cls).items()
-    texts = {name: Digester(vocabulary, is_key=is_key).text(default) for name, default in defaults}
+    new_digester = partial(Digester, vocabulary, is_key=is_key, is_exact=is_exact)
+    texts = {name: new_digester().text(default) for name, default in defaults}
     return frozenset(_named_texts(vocabulary.classes.renames, cls, texts))
 
 
