@@ -1,6 +1,7 @@
 """The recipes and warnings in docs/workflows and docs/live hold, where no example runs them."""
 
 import asyncio
+import math
 import subprocess
 import sys
 import threading
@@ -27,8 +28,10 @@ from effactor import (
     program,
     race,
 )
+from effactor.durable import Durable
 from effactor.errors import AskTimeout
 from effactor.interpreters import Simulation, dry_run, simulate
+from effactor.programs import Operation, step_key
 
 
 def names_of_block(page: str, text: str, **names: object) -> dict[str, Any]:
@@ -122,6 +125,44 @@ def test_a_handler_gives_the_asks_of_branches_a_timeout() -> None:
         return await outcome(sim.system.run_free(impatient(asks)))
 
     assert isinstance(simulate(scenario).value, AskTimeout)
+
+
+def test_that_handler_keeps_the_timeout_of_a_refund() -> None:
+    impatient = names_of_block("workflows/effects.md", "impatient =", handle=handle)["impatient"]
+
+    async def scenario(sim: Simulation) -> object:
+        refund = free_ask(sim.spawn(lambda: Slow(60)), "refund", timeout=math.inf)
+        return await sim.system.run_free(impatient(refund.map(lambda _: "refunded")))
+
+    assert simulate(scenario).value == "refunded"
+
+
+def charge_at_second_attempt() -> None:
+    log.append(step_key())
+    if len(log) == 1:
+        raise ConnectionError
+
+
+@program
+def retried_payment() -> Do[None, Any]:
+    yield from free_call(charge_at_second_attempt).retry(3, on=ConnectionError)
+
+
+@pytest.mark.parametrize("is_durable", [False, True])
+def test_a_retry_keeps_its_key_under_the_handler_that_logs(*, is_durable: bool) -> None:
+    [block] = [each for each in blocks("workflows/effects.md", "python") if "def log(" in each]
+    logged = handle(Operation)(define(block.partition("\nprint(")[0])["log"])
+
+    async def scenario(sim: Simulation) -> None:
+        if not is_durable:
+            await sim.system.run_free(logged(retried_payment()))
+            return
+        async with Durable(sim.system, "runs.db", [retried_payment], handlers=logged) as durable:
+            await durable.run(retried_payment(), id="payment")
+
+    assert simulate(scenario).ok
+    first_key, second_key = log
+    assert first_key == second_key
 
 
 def test_only_a_plain_handler_moves_to_the_thread() -> None:
