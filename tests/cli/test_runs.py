@@ -614,6 +614,7 @@ class Notify(Effect[int]):
     pass
 
 production = handle(on(Notify)(lambda effect: free_call(abs, -1)))
+plain = handle(on(Notify)(lambda effect: 1))
 
 @program
 def ride():
@@ -635,6 +636,8 @@ def test_check_takes_what_handle_returns(shell: Shell) -> None:
     with_handlers = lines(shell, "check shop.db purchases --handlers purchases:production")
     assert with_handlers[0] == "no run would be stuck"
     assert "pass those handlers here too" in lines(shell, "check shop.db purchases", status=1)[0]
+    with_plain = lines(shell, "check shop.db purchases --handlers purchases:plain", status=1)
+    assert "its handler of Notify has returned no program" in with_plain[0]
 
 
 @pytest.mark.search

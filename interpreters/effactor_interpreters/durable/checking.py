@@ -6,7 +6,6 @@
 import asyncio
 import math
 from collections.abc import Callable
-from contextlib import suppress
 from itertools import chain, repeat
 from typing import TYPE_CHECKING, Final, final, override
 
@@ -23,6 +22,7 @@ from effactor_interpreters.durable.engine import (
     replay_cooperatively,
 )
 from effactor_interpreters.durable.machine.held_exceptions import CodeMismatch, RunRaised
+from effactor_interpreters.durable.machine.plain_answers import PlainAnswerInCheck
 from effactor_interpreters.durable.machine.python_cleanup import RefusedBlock, cleanup_steps_from
 from effactor_interpreters.durable.machine.state_machine import Machine
 from effactor_interpreters.durable.machine.timers import RunTimer
@@ -120,6 +120,9 @@ async def check_runs(
             errors.raised[run] = raised.for_caller(environment.programs.values)
         except CodeMismatch as mismatch:
             errors[run] = mismatch.for_caller()
+        except PlainAnswerInCheck as error:
+            errors[run] = RunStuck(run, error.reason)
+            break  # the handler may have acted, and would do so for each further run
         except RunStuck as error:
             errors[run] = error
         except RunTooNew as error:
@@ -167,7 +170,7 @@ async def _check_run(
     We replay the journal and decode all else that the run will read. With *checks_steps*, we also
     check that each unfinished step could be performed.
     """
-    machine = Machine(run, environment, snapshot.journal, is_silent=True)
+    machine = Machine(run, environment, snapshot.journal, is_silent=True, is_check=True)
     machine._requests.latest_attempts = {}
     raised = None
     try:
@@ -239,8 +242,7 @@ def shortened_timeout(machine: Machine, snapshot: RunSnapshot, now: float) -> Ru
     # The clock of a run that no worker has begun starts later.
     if snapshot.timers is None or not snapshot.journal[0].is_settled:
         return None
-    # The new code may get stuck after an event that we feed. `check` does not cover that code.
-    with suppress(RunStuck):
+    try:
         for timer in _newly_overdue(machine, snapshot.timers, now):
             # A signal wins against a timeout if it was stored before the timeout was due.
             for signal in snapshot.signals:
@@ -250,6 +252,10 @@ def shortened_timeout(machine: Machine, snapshot: RunSnapshot, now: float) -> Ru
                 continue
             if timer.is_timeout or _cancels_a_wait(machine, timer, now):
                 return timer
+    except PlainAnswerInCheck:
+        raise
+    except RunStuck:
+        pass  # the new code is stuck after an event that we have fed, which `check` does not cover
     return None
 
 

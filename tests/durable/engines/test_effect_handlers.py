@@ -54,7 +54,7 @@ def send_by_post(rider: str) -> str:
 
 
 notifying = on(Notify)(lambda effect: free_call(send, effect.rider))
-production: Any = handle(notifying, on(Price)(lambda _: 7))
+production: Any = handle(notifying, on(Price)(lambda _: pure(7)))
 
 
 @program
@@ -216,8 +216,18 @@ def raises(_effect: Notify) -> str:
     raise KeyError("template")
 
 
+def forgets_a_step(effect: Notify) -> Program[str]:
+    free_call(send, effect.rider)
+    return pure("sent")
+
+
 @pytest.mark.parametrize(
-    ("function", "reason"), [(forgets_return, "does not run it"), (raises, "KeyError")]
+    ("function", "reason"),
+    [
+        (forgets_return, "has returned no program"),
+        (forgets_a_step, "does not run it"),
+        (raises, "KeyError"),
+    ],
 )
 @simulated
 async def test_a_mistake_in_a_handler_makes_the_run_stuck(function: Any, reason: str) -> None:
@@ -262,7 +272,7 @@ def test_the_sweep_crashes_at_the_steps_of_the_handlers(call: Any) -> None:
 
 @pytest.mark.search
 def test_the_sweep_finds_a_clock_in_a_handler() -> None:
-    handlers: Any = handle(notifying, on(Price)(lambda _: min(7, int(time.time()))))
+    handlers: Any = handle(notifying, on(Price)(lambda _: pure(min(7, int(time.time())))))
     verdict = crash_sweep(ride("ada"), handlers=handlers, setup=reset)
     assert not verdict.ok
     assert "clock" in str(verdict)

@@ -14,6 +14,7 @@
 * `points`: lets a replay find the place where a bug raised, even after the bug is fixed
 * `stuck_reasons`: the cause and the advice in a stuck run's status; what `resume` repeats
 * `held_exceptions`: how an uncaught exception is stored; when `resume`, `fail` and `cancel` work
+* `plain_answers`: refuses an effect handler that returns no program, and does not call it again
 * `python_cleanup`: finds steps in `finally`, and `with` blocks around steps, which a run refuses
 * `late_imports`: checks a run that has read an exception before its module was imported
 * `positions`: how steps and branches are numbered, and which operations get no number

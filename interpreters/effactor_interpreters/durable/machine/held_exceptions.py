@@ -50,11 +50,13 @@ class HeldException(NamedTuple):
         key: That step's idempotency key.
         retry_position: If a `retry` ran out of attempts, the position at which it ended.
         is_interruptible: Whether `cancel` can interrupt the run here. It cannot in a finalizer.
-        is_resumable: Whether `resume` has a step, an attempt or a timeout to repeat, or can
-            continue after a step that has changed its arguments.
+        is_resumable: Whether `resume` has a step, an attempt, a timeout or a handler's call to
+            repeat, or can continue after a step that has changed its arguments.
         limits: The limit's name for each permit that the run holds or is waiting for.
         children: The ids of the child runs that the run is waiting for.
         is_in_cleanup: Whether a cleanup raised it. `fail` would then skip the rest of the cleanup.
+        plain_answer: The call of an effect handler that has returned no program; empty if there is
+            none. See `plain_answers`.
     """
 
     event: int
@@ -71,6 +73,7 @@ class HeldException(NamedTuple):
     limits: list[str]
     children: list[str]
     is_in_cleanup: bool = False
+    plain_answer: str = ""
 
     @property
     def reason(self) -> str:
@@ -83,6 +86,8 @@ class HeldException(NamedTuple):
             return False
         if other.retry_position != self.retry_position:
             return False  # a deployment has added or removed the `retry`, on which `resume` acts
+        if other.plain_answer != self.plain_answer:
+            return False
         # Two errors from the same step count as the same problem, even if their texts differ. The
         # text can depend on the code's version: code that lacks the exception's class reports a
         # decoding error instead.
@@ -108,6 +113,8 @@ class HeldException(NamedTuple):
             reaction.raises += 1
         elif answer == "cancel":
             reaction.interrupts = True
+        elif self.plain_answer in reaction.plain_answers:
+            reaction.plain_answers.remove(self.plain_answer)
         elif self.retry_position:
             reaction.granted_retries.append(self.retry_position)
         elif reaction.has_changed_arguments:
@@ -175,10 +182,11 @@ class RunRaised(RunStuck):
     def of_child_run(self) -> RunRaised:
         """Return a copy whose advice also says how to pass the exception to the parent run.
 
-        That advice does not apply in a cleanup or a fork, so there we return the error unchanged.
+        That advice does not apply in a cleanup or a fork, or to a plain answer, so there we return
+        the error unchanged.
         """
         assert self.live is not None
-        if self.held.is_in_cleanup or self.live.is_from_fork:
+        if self.held.is_in_cleanup or self.live.is_from_fork or self.held.plain_answer:
             return self
         held = self.held._replace(way_out=self.held.way_out + _CHILD_BOUNDARY)
         return RunRaised(self.id, held, self.live)

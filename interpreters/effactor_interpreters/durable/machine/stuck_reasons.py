@@ -17,6 +17,7 @@ from effactor_interpreters.durable.machine.held_exceptions import (
     CodeMismatch,
     HeldException,
 )
+from effactor_interpreters.durable.machine.plain_answers import RETURN_A_PROGRAM
 from effactor_interpreters.durable.machine.uncaught import (
     RunErrorGuard,
     Uncaught,
@@ -160,6 +161,9 @@ def _with_cause(
 ) -> HeldException:
     error = uncaught.error
     or_fail = "" if held.is_in_cleanup else _OR_FAIL
+    if held.plain_answer:
+        way_out = f"{RETURN_A_PROGRAM}, and resume the run, which calls the handler again{or_fail}"
+        return held._replace(cause=str(error), way_out=way_out)
     # A step raises a refusal only if it runs a program of its own, and `resume` can repeat it.
     is_from_step = ended is not None and ended.has_raised(error)
     if isinstance(error, REFUSALS) and not is_from_step:

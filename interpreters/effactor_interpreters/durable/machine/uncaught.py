@@ -245,6 +245,7 @@ class RunErrorGuard:
             about. It is None until the copy reaches that exception.
         first_raised: The first exception that we have examined since the current event, or None.
         final_errors: The refusals and cleanup errors with which the run is going to fail.
+        is_holding: Whether we have held back an error. The program must then not continue.
     """
 
     def __init__(
@@ -267,7 +268,7 @@ class RunErrorGuard:
         self._progress = _ReactionState()
         # The cleanups that an operator has abandoned with `fail`, identified as in `Fiber.cleanup`.
         self._abandoned_cleanups: set[int] = set()
-        self._is_holding = False
+        self.is_holding = False
         self._events_of_copies = 0
 
     def begin_reaction(self, event: JournalEvent) -> None:
@@ -501,7 +502,7 @@ class RunErrorGuard:
 
     def decide(self, fiber: Fiber, kind: int, error: object) -> ErrorAction:
         """Decide whether *error* may propagate, before it runs a finalizer or ends a branch."""
-        if self._is_holding:
+        if self.is_holding:
             return "hold"
         point = self._count_point(fiber)
         stored = self._stored_unwinding(point)
@@ -528,7 +529,7 @@ class RunErrorGuard:
             # Stop here if this is a throwaway copy of the run that has found out whether the
             # exception is caught. To find out, we threw the exception into the copy's generators,
             # so they are now unusable.
-            self._is_holding = True
+            self.is_holding = True
             return "hold"
         return "pass"
 
@@ -568,7 +569,7 @@ class RunErrorGuard:
         if self._state_of(refusal) != "may propagate":
             if self._has_passed_before:
                 self._run.refuse_program(fiber, refusal)
-                self._is_holding = True
+                self.is_holding = True
                 return "hold"
             action = self._decide_on_uncaught(fiber, point, DEFECT, refusal)
             if action != "pass":
@@ -628,7 +629,7 @@ class RunErrorGuard:
         progress.failed += 1
         if not self._is_settled and progress.failed > reaction.raises:
             if self._run.hold(uncaught):
-                self._is_holding = True
+                self.is_holding = True
                 return "hold"
             # A `RunObserver` chose to fail the run instead of leaving it stuck. Record this as if
             # an operator had called `fail`, so that replays fail here too.

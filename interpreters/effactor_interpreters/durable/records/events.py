@@ -250,6 +250,8 @@ class Reaction:
         was_ignored: Whether the program was not waiting for the event's step or timer.
         has_changed_arguments: Whether the step that has ended at this event has changed its
             arguments, and no operator has resumed the run. Only runs of format 7 or later have it.
+        plain_answers: The calls of effect handlers that have returned no program, and that no
+            operator has resumed. See `machine.plain_answers`.
     """
 
     # The factory is plain `dict`, because calling `dict[str, JournalEntry]` is ten times slower.
@@ -272,6 +274,7 @@ class Reaction:
     was_ignored: bool = False
     cancelled_pauses: list[str] = field(default_factory=list)  # pyright: ignore[reportUnknownVariableType]
     has_changed_arguments: bool = False
+    plain_answers: list[str] = field(default_factory=list)  # pyright: ignore[reportUnknownVariableType]
 
     def dumps(self) -> str:
         """Encode the reaction as JSON, leaving out the empty fields."""
@@ -295,6 +298,7 @@ class Reaction:
             "was_ignored": self.was_ignored,
             "cancelled_pauses": self.cancelled_pauses,
             "has_changed_arguments": self.has_changed_arguments,
+            "plain_answers": self.plain_answers,
         }
         return to_json({name: part for name, part in parts.items() if part})
 

@@ -175,10 +175,6 @@ class Programs:
     def names(self) -> Collection[str]:
         return self._definitions.keys()
 
-    def with_handlers(self, call: Program[Any, Any, Any]) -> Program[Any, Any, Any]:
-        """Return the program that a run of *call* executes."""
-        return Handle(call, self.handlers) if self.handlers else call
-
     def check_has(self, where: str, program: object) -> None:
         """Raise unless *program* is a call of one of the registered programs."""
         self._signature_of(where, program)

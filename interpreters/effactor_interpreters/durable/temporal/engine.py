@@ -384,7 +384,11 @@ class TemporalEngine:
         run = reader.description.id
         if self._worker is None or self._state is None:
             return True
-        if not await _would_decide_otherwise(run, await _checked_state(reader), self._state):
+        workflow_state = await _checked_state(reader)
+        if workflow_state.first_command() is not None:
+            # A worker is about to obey the command. Our replay would call a resumed handler too.
+            return False
+        if not await _would_decide_otherwise(run, workflow_state, self._state):
             return True
         with suppress(LookupError):  # the run has ended meanwhile
             await self._wake(run)

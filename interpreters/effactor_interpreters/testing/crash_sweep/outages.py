@@ -190,6 +190,8 @@ class Outages:
         stuck.
         """
         held = raised.held
+        if held.plain_answer:
+            return False
         if not held.is_resumable or not (held.is_in_cleanup or self._trial.loses_all):
             return False
         if raised.id in self._runs_with_error:
