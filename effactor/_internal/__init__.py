@@ -19,6 +19,7 @@
 * `unix_time`: converts a Unix timestamp to a `datetime`, also where Windows cannot
 * `subclasses`: how stores and topics encode subclasses of builtin types such as `str` and `int`
 * `context_managers`: `contextmanager` for blocks through which a frozen exception may pass
+* `anyio_shield`: lets a cleanup wait although anyio has cancelled its task
 * `typevars`: shared type variables
 * `type_aliases`: replaces a `type` alias by its value
 * `module_names`: the public name under which a class or function is stored, even from `__main__`
