@@ -1,5 +1,6 @@
 """The id of a checkpoint, and the interfaces through which an engine stores and checks them."""
 
+from collections.abc import Callable
 from typing import (
     TYPE_CHECKING,
     Any,
@@ -46,6 +47,21 @@ class CheckpointId(NamedTuple):
 def agent_run_of(checkpoint: CheckpointId) -> str:
     """Return the path of the agent run if *checkpoint* is a mark, and otherwise ""."""
     return checkpoint.path.rpartition(MARK_SEPARATOR)[0]
+
+
+class CoarseDigest(NamedTuple):
+    """The digest of a value of which keys leave out a part, such as the entries of a `frozendict`.
+
+    Attributes:
+        text: The digest as it is in keys. Unequal values may have it too.
+        exact: Returns a digest that has those parts as well.
+    """
+
+    text: str
+    exact: Callable[[], str]
+
+
+type KeyDigest = str | CoarseDigest
 
 
 class RepetitionCheck(Protocol):
@@ -98,7 +114,7 @@ class CheckpointRecords(StepProgress, Protocol):
         """The number of this attempt, from 1, as returned by `step_attempt()`."""
         ...
 
-    def digest(self, value: object) -> str:
+    def key_digest(self, value: object) -> KeyDigest:
         """Return a hash of *value* that is the same in every process."""
         ...
 
@@ -113,6 +129,13 @@ class CheckpointRecords(StepProgress, Protocol):
 
     def for_subtask(self) -> CheckpointRecords | None:
         """Return the checkpoint store for an agent that this step asks, or None if unavailable."""
+        ...
+
+    async def number_of(self, call: CheckpointId, group: str) -> int:
+        """Return the number that *call* has in every attempt, among the calls of its *group*.
+
+        The calls of a group have the same `CoarseDigest`, and the path of *call* has its exact one.
+        """
         ...
 
     async def load(self, checkpoint: CheckpointId) -> Exit[Any, Any] | None:

@@ -5,6 +5,13 @@ gets a nested scope. Like a step, a checkpoint is identified by its name, a dige
 and the number of equal calls before it. The digests are stored and are part of each key, so their
 format must not change.
 
+That format leaves out some parts of a value, such as the entries of a `frozendict`. A checkpoint
+with such an argument is identified by an exact digest, and its key depends on where it runs:
+
+* With a store, the key has the coarse digest and a number that is stored for the call.
+* Without a store, the key has the exact digest. But in work for a durable step, whose keys must
+  survive an upgrade, it has the coarse digest, and the calls are numbered in their order.
+
 Invariants:
 
 * Code that makes the same calls gets the same keys, in any process.
@@ -26,7 +33,7 @@ from typing import (
 )
 
 from effactor._internal.context_managers import asynccontextmanager, contextmanager
-from effactor._steps.checkpoints import CheckpointId
+from effactor._steps.checkpoints import CheckpointId, CoarseDigest
 from effactor._steps.executions import ScopeExecution, StepAttempt
 from effactor._steps.progress import ProgressAttempt
 from effactor._steps.work import KeyedWork
@@ -45,6 +52,7 @@ class KeyScope:
         within: The `path` of the innermost checkpoint, which may be this scope, or "".
         identity: A digest of the call's name and arguments. Equal calls have the same identity.
         attempt: The current attempt of the innermost retry inside the step, if any.
+        coarse_identity: For a checkpoint that needs `take_stored_number`, the digest in its key.
         prefix: If this scope continues a call from an earlier step, the start of that call's key.
         counts: The number of nested scopes created so far, by identity.
         calls: The latest running checkpoint or agent run, by identity. For a `@transaction`, its
@@ -70,6 +78,7 @@ class KeyScope:
     order_checks: dict[str, CheckpointId | None] | None = None
     factories: dict[str, object] | None = None
     execution: ScopeExecution | None = None
+    coarse_identity: str = ""
     _token: Token[KeyScope | None] | None = None
 
     @property
@@ -126,13 +135,43 @@ class KeyScope:
 
         Equal calls are numbered, so each gets a different key.
         """
-        digest = self.work.digest(identity)
+        return self._next_inner(self.work.digest(identity))
+
+    def inner_checkpoint(self, name: str, args: object, kwargs: object) -> KeyScope:
+        """Like `inner`, for a checkpoint. If it is stored, call `take_stored_number` next."""
+        digest = self.work.key_digest((name, args, kwargs))
+        if not isinstance(digest, CoarseDigest):
+            scope = self._next_inner(digest)
+        elif self.is_stored:
+            scope = self._next_inner(digest.exact())
+            scope.coarse_identity = digest.text
+        else:
+            keeps_coarse_keys = self.work.is_for_durable_step
+            scope = self._next_inner(digest.text if keeps_coarse_keys else digest.exact())
+        scope.within = scope.path
+        return scope
+
+    async def take_stored_number(self, name: str) -> None:
+        """Give the checkpoint *name*, which has this scope, its key if its digest is coarse."""
+        records = self.work.records
+        outer = self.outer
+        if not self.coarse_identity or records is None or outer is None:
+            return
+        call = CheckpointId(self.work.id, self.path, outer.within, name)
+        group = outer._inner_path(self.coarse_identity, "numbers")
+        number = await records.number_of(call, group)
+        self.path = outer._inner_path(self.coarse_identity, number)
+        self.within = self.path
+
+    def _inner_path(self, digest: str, ending: int | str) -> str:
+        return self.work.digest([self.path or self.work.id, digest, ending])
+
+    def _next_inner(self, digest: str) -> KeyScope:
         count = self.counts.get(digest, 0)
         self.counts[digest] = count + 1
-        path = self.work.digest([self.path or self.work.id, digest, count])
         return KeyScope(
             self.work,
-            path,
+            self._inner_path(digest, count),
             self.within,
             digest,
             self.attempt,

@@ -22,11 +22,13 @@ class SubtaskId(str):  # noqa: SLOT000 - a subclass of `str` can have no slots w
         order_check: Two agents that differ only in their constructor arguments could swap ids when
             the step is repeated. This checkpoint stores the receiver's id, to detect a swap. None
             if the agent has no arguments, or if checkpoints are not stored.
+        exact_subject: If *subject* is a `CoarseDigest` and checkpoints are stored, the exact one.
     """
 
     subject: str
     sender: KeyScope
     order_check: CheckpointId | None = None
+    exact_subject: str = ""
 
     @staticmethod
     def of(text: str, subject: str, sender: KeyScope) -> SubtaskId:

@@ -23,7 +23,7 @@ from typing import (
 )
 
 from effactor._internal.errors import EffactorError
-from effactor._steps.checkpoints import CheckpointId, CheckpointRecords
+from effactor._steps.checkpoints import CheckpointId, CheckpointRecords, CoarseDigest, KeyDigest
 from effactor._steps.progress import ProgressAttempt, StepProgress
 from effactor.programs._errors import Failed
 from effactor.programs._exits import Died
@@ -47,7 +47,7 @@ class KeyedWork:
     """The state that all checkpoints share within one step, or one message that has an id.
 
     Attributes:
-        digest: A hash function whose results are the same in every process.
+        key_digest: A hash function whose results are the same in every process.
         records: The checkpoint store, or None outside of a durable run.
         step: The progress log that `step_progress` writes to. An agent task that was sent with
             `tell` can report progress, but has no checkpoint store, because it may outlive the
@@ -55,18 +55,20 @@ class KeyedWork:
         progress_attempts: The current attempt for each key in the progress log.
         secret: The secret that this work has again after a restore of its database, or "".
         has_chosen_key: Whether this is the work on a message whose id the user has chosen.
+        is_for_durable_step: Whether this is the work on a message that a durable step has caused.
         refuses_used_ids: Whether a message's chosen id is refused if it has had another content.
         refuses_too_large_calls: Whether a child that is too large to compare is refused.
     """
 
     has_chosen_key: bool = False
+    is_for_durable_step: bool = False
     refuses_used_ids: bool = True
     refuses_too_large_calls: bool = True
 
     def __init__(
         self,
         key: StepKey,
-        digest: Callable[[object], str],
+        key_digest: Callable[[object], KeyDigest],
         records: CheckpointRecords | None,
         subject: Callable[[], object] = tuple,
     ) -> None:
@@ -75,7 +77,7 @@ class KeyedWork:
         *subject* returns extra data, such as the receiver, to distinguish messages with equal keys.
         """
         self._key = key
-        self.digest: Final = digest
+        self.key_digest: Final = key_digest
         self.records: Final = records
         self.step: StepProgress | None = records
         self.progress_attempts: Final[dict[str, ProgressAttempt]] = {}
@@ -87,6 +89,16 @@ class KeyedWork:
     def key(self) -> str:
         """The key of the step, or the id of the message."""
         return str(self._key)
+
+    def digest(self, value: object) -> str:
+        """Return the hash that stands for *value* in keys."""
+        digest = self.key_digest(value)
+        return digest.text if isinstance(digest, CoarseDigest) else digest
+
+    def exact_digest(self, value: object) -> str:
+        """Like `digest`, but include the parts that keys leave out."""
+        digest = self.key_digest(value)
+        return digest.exact() if isinstance(digest, CoarseDigest) else digest
 
     @cached_property
     def id(self) -> str:

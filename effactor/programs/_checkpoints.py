@@ -112,18 +112,18 @@ async def checkpoint(name: str, function: Callable[..., Any], /, *args: Any, **k
         raise RuntimeError(
             "checkpoint: the body of a durable workflow is not a step; use free_call"
         )
-    scope = outer.inner(name, args, kwargs)
-    scope.within = scope.path
+    scope = outer.inner_checkpoint(name, args, kwargs)
     _check_unambiguous(outer, scope.identity, call)
     work = scope.work
     with outer.in_flight(scope, call):
         if work.records is None:
             return await call.make()
         check = work.records.check_for(outer)
-        checkpoint_id = CheckpointId(work.id, scope.path, outer.within, name)
-        if check is not None:
-            checkpoint_id = check.describe(checkpoint_id)
         try:
+            await scope.take_stored_number(name)
+            checkpoint_id = CheckpointId(work.id, scope.path, outer.within, name)
+            if check is not None:
+                checkpoint_id = check.describe(checkpoint_id)
             return await _call_once(call, checkpoint_id, scope, work.records, check)
         except BaseException:
             # A call that has raised or was cancelled may succeed in the next attempt.

@@ -16,7 +16,7 @@ from functools import cached_property, partial
 from typing import TYPE_CHECKING, Any, NamedTuple, NoReturn, final, override
 
 from effactor._internal.quoting import quoted
-from effactor._steps.checkpoints import CheckpointId
+from effactor._steps.checkpoints import CheckpointId, KeyDigest
 from effactor._steps.progress import ProgressAttempt
 from effactor._steps.scopes import KeyScope, current_scope
 from effactor._steps.subtasks import SubtaskId
@@ -43,6 +43,7 @@ class ForwardedScope(NamedTuple):
     within: str
     counts: dict[str, int]
     subtask: str  # `SubtaskId.subject` if the message is a subtask, or else empty
+    is_for_durable_step: bool
 
     def to_key_scope(self, envelope: MessageEnvelope) -> KeyScope:
         """Rebuild the handler's `KeyScope` (its source of idempotency keys) in the host process."""
@@ -50,6 +51,7 @@ class ForwardedScope(NamedTuple):
         digest = partial(digest_for, envelope.cell)
         work = KeyedWork(envelope.id, digest, envelope.checkpoints, lambda: subject)
         work.step = envelope.progress
+        work.is_for_durable_step = self.is_for_durable_step
         return KeyScope(work, self.path, self.within, counts=self.counts)
 
 
@@ -69,6 +71,7 @@ class ScopeOfProxy:
             within=scope.within,
             counts=scope.counts,
             subtask=envelope.key.subject if isinstance(envelope.key, SubtaskId) else "",
+            is_for_durable_step=scope.work.is_for_durable_step,
         )
 
     @classmethod
@@ -144,9 +147,9 @@ class RefusedCheckpoints:
         """Whether the message has been answered, or the connection to its sender has closed."""
         return self._answer.done()
 
-    def digest(self, value: object) -> str:
+    def key_digest(self, value: object) -> KeyDigest:
         """Return a hash of *value* that is the same in every process."""
-        return encoding_of(self._answer.via.system).values.digest(value, is_key=True)
+        return encoding_of(self._answer.via.system).values.key_digest(value)
 
     def record_name(self, name: str) -> str:
         """Return the name unchanged, as nothing is stored."""
@@ -182,6 +185,10 @@ class RefusedCheckpoints:
         process.
         """
         raise RuntimeError(reason)
+
+    async def number_of(self, call: CheckpointId, group: str) -> NoReturn:
+        """Reject the checkpoint, like `load`."""
+        await self.load(call)
 
     async def load(self, checkpoint: CheckpointId) -> NoReturn:
         """Reject the checkpoint.

@@ -4,6 +4,7 @@ See `fibers/attempts.py` for how the attempts of a `retry` share a key.
 
 * `performer`: performs one step in an actor system, and encodes its outcome
 * `checkpoints`: loads and stores a step's checkpoints; their size limit; retries if the store fails
+* `call_numbers`: the stored numbers of checkpoints whose arguments have the same digest in keys
 * `unreached_calls`, `first_calls`: when a repeated step is stuck, in formats 7 and 6
 * `awaited_tasks`: what the other tasks of a step do, while one task begins a checkpoint
 * `metrics`, `traces`: the counters of this process; the spans of runs, and their links

@@ -29,11 +29,12 @@ from typing import TYPE_CHECKING, Any, Final, NoReturn, Protocol, final
 from effactor._internal.quoting import quoted
 from effactor._internal.shown_errors import get_logger
 from effactor._steps.begun_calls import some_of
-from effactor._steps.checkpoints import CheckpointId, RepetitionCheck
+from effactor._steps.checkpoints import CheckpointId, KeyDigest, RepetitionCheck
 from effactor._steps.progress import ProgressAttempt
 from effactor._steps.scopes import KeyScope
 from effactor.programs._exits import Exit, Succeeded
 from effactor.topics._errors import Undecodable, Unencodable
+from effactor_interpreters.durable.performing.call_numbers import CallNumbers
 from effactor_interpreters.durable.performing.first_calls import FirstCalls
 from effactor_interpreters.durable.performing.unreached_calls import UnreachedCalls
 from effactor_interpreters.durable.records.step_errors import OutcomeUnstorable, StepStuck
@@ -184,6 +185,7 @@ class StepCheckpoints:
         # The paths of the checkpoints for which we have repeated the step, by their `work`,
         # `within` and `name`.
         self._first_paths: dict[tuple[str, str, str], str] = {}
+        self._numbers: dict[str, CallNumbers] = {}  # by their group
 
     @property
     def attempt(self) -> int:
@@ -192,7 +194,11 @@ class StepCheckpoints:
 
     def digest(self, value: object) -> str:
         """Return a hash of *value* that is the same in every process."""
-        return self.values.digest(value, is_key=True)
+        return self.values.digest(value)
+
+    def key_digest(self, value: object) -> KeyDigest:
+        """Like `digest`, for a value that may have parts which keys leave out."""
+        return self.values.key_digest(value)
 
     def record_name(self, name: str) -> str:
         """Return the name under which the checkpoint or transaction *name* is stored.
@@ -242,8 +248,16 @@ class StepCheckpoints:
         if self._has_progress:
             asyncio.run_coroutine_threadsafe(self.flush_progress(), self._loop).result()
 
-    async def load(self, checkpoint: CheckpointId) -> Exit[Any, Any] | None:
-        """Return the stored outcome, or None."""
+    async def number_of(self, call: CheckpointId, group: str) -> int:
+        """Return the number that *call* has in every attempt, among the calls of its *group*."""
+        await self._prepare_for(call)
+        if group not in self._numbers:
+            now = self._system.world.now
+            self._numbers[group] = CallNumbers(self._table, group, self.step.position, now)
+        return await self._retrying(partial(self._numbers[group].number_of, call))
+
+    async def _prepare_for(self, checkpoint: CheckpointId) -> None:
+        """List the stored checkpoints, and raise if the step may not come to *checkpoint*."""
         if asyncio.get_running_loop() is not self._loop:
             raise RuntimeError(
                 f"checkpoint: {quoted(checkpoint.name)} is awaited on the event loop of another "
@@ -253,6 +267,10 @@ class StepCheckpoints:
         await self.list_stored(checkpoint.work)
         if self._may_have_new_keys:
             await self._stop_at_other_digest(checkpoint.work)
+
+    async def load(self, checkpoint: CheckpointId) -> Exit[Any, Any] | None:
+        """Return the stored outcome, or None."""
+        await self._prepare_for(checkpoint)
         self._reached.add(checkpoint.path)
         self._system.world.observer.on_checkpoint_reached(self.step.key, checkpoint)
         if checkpoint.path in self._stored[checkpoint.work]:

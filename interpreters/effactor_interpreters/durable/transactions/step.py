@@ -174,7 +174,8 @@ class TransactionStep:
         """
         identity = scope.work.digest(["transaction", self.__name__])
         earlier = scope.calls.get(identity)
-        if isinstance(earlier, _KeyUse) and not earlier.is_repeated_by(use, scope.work.digest):
+        digest = scope.work.exact_digest
+        if isinstance(earlier, _KeyUse) and not earlier.is_repeated_by(use, digest):
             raise RuntimeError(
                 f"{self.__name__}: one step of a durable run calls this {self._decorator} twice, "
                 "and after a crash it is unknown which call has committed; make each call a step "

@@ -13,6 +13,8 @@ Invariants:
 * Agents that differ only in the arguments of their constructors get their ids by their order. If a
   repetition asks them in another order, the step stops. If their factories differ but have the same
   digest, no repetition could notice that, so the step stops at the second of these agents.
+* Inputs that differ only in a part that keys leave out, such as the entries of a `frozendict`, also
+  get their ids by their order. If a repetition gives an id to another input, the step stops.
 
 Rejected: the constructor's arguments as a part of the id. A new API key, or a counter that the
 agent changes, would then make a repeated subtask pay twice.
@@ -30,7 +32,7 @@ from types import FunctionType
 from typing import TYPE_CHECKING, cast, final
 
 from effactor._internal.attributes import variables_of
-from effactor._steps.checkpoints import CheckpointId
+from effactor._steps.checkpoints import CheckpointId, CoarseDigest
 from effactor._steps.keys import StepKey
 from effactor._steps.scopes import KeyScope, current_scope
 from effactor._steps.subtasks import SubtaskId, retried_subtasks
@@ -108,7 +110,7 @@ def with_subtask_id(
         return options
     task = cast("Task[object]", message)
     try:
-        subject = scope.work.digest([_stable_name(receiver), task.input])
+        digest = scope.work.key_digest([_stable_name(receiver), task.input])
     except Unencodable:
         # Do not send the subtask without an id, because a retry would then run it twice.
         raise
@@ -117,6 +119,7 @@ def with_subtask_id(
         # which lacks the system's codec. Send the task without an id. This causes an error only if
         # the receiving agent calls `step_key`.
         return options
+    subject = digest.text if isinstance(digest, CoarseDigest) else digest
     shared = _shared_key(retry)
     retried = retried_subtasks()
     if shared is not None and isinstance(shared.text, SubtaskId):
@@ -126,6 +129,8 @@ def with_subtask_id(
     else:
         text = scope.next_subtask_key(subject)
     subtask_id = SubtaskId.of(text, subject, scope)
+    if isinstance(digest, CoarseDigest) and scope.is_stored:
+        subtask_id.exact_subject = digest.exact()
     _check_factory(subtask_id, receiver)
     subtask_id.order_check = _order_check(subtask_id, receiver)
     if shared is not None:

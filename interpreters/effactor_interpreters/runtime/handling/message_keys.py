@@ -4,7 +4,7 @@ import weakref
 from functools import partial
 from typing import TYPE_CHECKING
 
-from effactor._steps.checkpoints import CheckpointRecords
+from effactor._steps.checkpoints import CheckpointId, CheckpointRecords, KeyDigest
 from effactor._steps.scopes import KeyScope
 from effactor._steps.subtasks import SubtaskId
 from effactor._steps.work import KeyedWork, UnstoredWork
@@ -36,14 +36,15 @@ def new_scope(envelope: MessageEnvelope, key: StepKey, cell: Cell) -> KeyScope:
         sender = key.sender.work
         # Convert *key* to a string instead of storing it. A `SubtaskId` refers to its sender, so an
         # endless chain of tells would otherwise keep every sender in memory.
-        work = KeyedWork(str(key), sender.digest, records, partial(str, key.subject))
+        work = KeyedWork(str(key), sender.key_digest, records, partial(str, key.subject))
     else:
-        digest = partial(digest_for, cell) if records is None else records.digest
+        digest = partial(digest_for, cell) if records is None else records.key_digest
         subject = partial(_receiver_and_message, envelope.cell, type(cell.actor), envelope.message)
         work = KeyedWork(key, digest, records, subject)
     work.step = envelope.progress
     work.secret = envelope.secret
     work.has_chosen_key = envelope.is_id_chosen
+    work.is_for_durable_step = envelope.step_cause is not None
     return KeyScope(work, outer=envelope.sender_scope)
 
 
@@ -88,16 +89,21 @@ def unstored_work_of(envelope: MessageEnvelope) -> UnstoredWork | None:
 async def check_order(subtask_id: SubtaskId, records: CheckpointRecords) -> None:
     """Check that a repeated durable step sends its subtasks in the same order as before.
 
-    Stop the step if *subtask_id* differs from the id that an earlier attempt stored.
+    Stop the step if an earlier attempt has given *subtask_id* to another input, or has given its
+    receiver another id.
     """
+    if subtask_id.exact_subject:
+        path = subtask_id.sender.work.digest([str(subtask_id), "input"])
+        of_input = CheckpointId(path, path, "", "input of a subtask")
+        if not await _is_as_before(records, of_input, subtask_id.exact_subject):
+            records.refuse_step(
+                "it sends another subtask with the key of an earlier one, and would get its "
+                "results, because their inputs differ only in a frozendict, a sentinel or a member "
+                "from _missing_; send the same subtasks in the same order in this run, or cancel "
+                "it, and for new runs put what differs into a dict or another plain value"
+            )
     checkpoint = subtask_id.order_check
-    if checkpoint is None:
-        return
-    expected = Succeeded(str(subtask_id))
-    stored = await records.load(checkpoint)
-    if stored is None:
-        stored = await records.store(checkpoint, expected)
-    if stored != expected:
+    if checkpoint is not None and not await _is_as_before(records, checkpoint, str(subtask_id)):
         records.refuse_step(
             f"it has sent a {checkpoint.name} in another order than before. Its agents get equal "
             "inputs and differ only in their constructors' arguments, so they would swap their "
@@ -106,9 +112,18 @@ async def check_order(subtask_id: SubtaskId, records: CheckpointRecords) -> None
         )
 
 
-def digest_for(cell: Cell, value: object) -> str:
+async def _is_as_before(records: CheckpointRecords, checkpoint: CheckpointId, text: str) -> bool:
+    """Store *text* in *checkpoint*, and return False if an earlier attempt has stored another."""
+    expected = Succeeded(text)
+    stored = await records.load(checkpoint)
+    if stored is None:
+        stored = await records.store(checkpoint, expected)
+    return stored == expected
+
+
+def digest_for(cell: Cell, value: object) -> KeyDigest:
     """Hash *value*, using the codec of the actor's system."""
-    return encoding_of(cell.system).values.digest(value, is_key=True)
+    return encoding_of(cell.system).values.key_digest(value)
 
 
 def receiver_in_keys(receiver: Cell, actor_class: type) -> object:
