@@ -300,8 +300,9 @@ async def _follow_progress(run: str, after: int, stored: StoredRuns, *, as_json:
     await stored.durable.status(run)  # raises the usual error if the run does not exist
     # We avoid `Durable.read_progress`. It re-raises a failed run's exception, which we could
     # mistake for an error in this command.
+    since = stored.engine.suspensions
     try:
-        while isinstance(answer := await stored.engine.next_progress(run, after), list):
+        while isinstance(answer := await stored.engine.next_progress(run, after, since), list):
             for entry in answer:
                 print_result(entry._asdict(), _line_of_entry(entry), as_json=as_json)
             after = answer[-1].number

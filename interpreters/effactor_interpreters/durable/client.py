@@ -308,7 +308,7 @@ class DurableClient:
         self, run: str, after: int, limit: float | None
     ) -> Generator[ProgressEntry]:
         def read(durable: Durable) -> Awaitable[list[ProgressEntry]]:
-            reading = durable._next_progress(run, after)
+            reading = durable._next_progress(run, after, durable._engine.suspensions)
             return _within(reading, limit, f"the run {quoted(run)} has written no entry")
 
         while entries := self._call_about("read_progress", run, read):

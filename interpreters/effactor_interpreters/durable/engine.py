@@ -237,7 +237,13 @@ class Engine(Protocol):
 
     A method that takes a run id raises `LookupError` if the run does not exist. Each method raises
     `StoreFailed` if the file or server cannot be used.
+
+    Attributes:
+        suspensions: How often `suspend_callers` was called. A caller notes this number when it
+            begins, so that it also notices a suspension that comes before it waits.
     """
+
+    suspensions: int
 
     @property
     def default_store(self) -> Store | None:
@@ -260,6 +266,9 @@ class Engine(Protocol):
         counts as a crash.
         """
 
+    def suspend_callers(self) -> None:
+        """Raise `RunSuspended` in the calls that have begun, instead of letting them wait."""
+
     def machines(self) -> list[Machine]:
         """List the state machines of the runs that are in memory. This method is thread-safe."""
         ...
@@ -277,10 +286,11 @@ class Engine(Protocol):
         """
         ...
 
-    async def result(self, run: str) -> str:
+    async def result(self, run: str, since: int) -> str:
         """Wait for the run to end, and return its encoded outcome.
 
         Raise `RunStuck` if the run is stuck, or `RunSuspended` if the engine is suspended first.
+        *since* is the value of `suspensions` when the user's call began.
         """
         ...
 

@@ -115,6 +115,14 @@ class ProgressReaders:
             raise answer
         return answer
 
+    async def read_stored(self, position: LogPosition) -> list[StoredBatch] | str:
+        """Like `read`, but raise `RunSuspended` instead of waiting."""
+        answers = await self._database.read(partial(_look_up, [position]))
+        answer = answers.get(position, RunSuspended(position.run))
+        if isinstance(answer, Exception):
+            raise answer
+        return answer
+
     def _forget(self, waiter: asyncio.Future[_Answer]) -> None:
         del self._waiters[waiter]
         if not self._waiters and self._polling is not None:

@@ -126,6 +126,8 @@ class TemporalEngine:
         self._limits: StoredLimits | None = None  # None unless the worker has a `store=`
         self._background: list[asyncio.Task[None]] = []
         self._awaited = Counter[str]()
+        self.suspensions: int = 0
+        self._callers: dict[asyncio.Future[None], None] = {}  # one for each call of `result`
         self._signals = SignalSender(self._connection)
 
     # ------------------------------------------------------------ starting and stopping the worker
@@ -208,6 +210,13 @@ class TemporalEngine:
         finally:
             self._worker = None
 
+    def suspend_callers(self) -> None:
+        """Raise `RunSuspended` in the calls that have begun, instead of letting them wait."""
+        self.suspensions += 1
+        for suspended in self._callers:
+            if not suspended.done():
+                suspended.set_result(None)
+
     def machines(self) -> list[Machine]:
         """List the runs that are in memory."""
         worker = self._worker
@@ -289,11 +298,17 @@ class TemporalEngine:
             return False
         return True
 
-    async def result(self, run: str) -> str:
+    async def result(self, run: str, since: int) -> str:
         """Wait for the run to end, and return its encoded outcome."""
+        if since != self.suspensions:
+            if (await self._connection.describe(run)).state == "running":
+                raise RunSuspended(run)
+            return await self._exit_body(run)
         worker = self._worker
         ended = asyncio.create_task(self._exit_body(run))
-        awaited: list[asyncio.Future[Any]] = [ended]
+        suspended: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+        self._callers[suspended] = None
+        awaited: list[asyncio.Future[Any]] = [ended, suspended]
         if worker is not None:
             awaited.append(worker.ended)
         pause = _FIRST_POLL_INTERVAL
@@ -303,13 +318,14 @@ class TemporalEngine:
                 await asyncio.wait(awaited, timeout=pause, return_when=asyncio.FIRST_COMPLETED)
                 if ended.done():
                     return ended.result()
-                if worker is not None and worker.ended.done():
+                if suspended.done() or (worker is not None and worker.ended.done()):
                     raise RunSuspended(run)
                 errors = await self._stuck_runs_under(run)
                 if errors:
                     raise errors[0] if errors[0].id == run else stuck_descendants_error(run, errors)
                 pause = min(pause * _POLL_BACKOFF, _MAX_POLL_INTERVAL)
         finally:
+            del self._callers[suspended]
             self._awaited[run] -= 1
             if not self._awaited[run]:
                 del self._awaited[run]

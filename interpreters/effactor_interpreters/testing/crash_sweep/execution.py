@@ -352,7 +352,8 @@ class Execution:
             raise
 
     async def _exit_of(self, run: str) -> Exit[Any, Any]:
-        body = await self._latest.engine.result(run)
+        engine = self._latest.engine
+        body = await engine.result(run, engine.suspensions)
         return self._latest.environment.programs.values.loads_exit(body)
 
     async def _exits_of_all_runs(self) -> dict[str, Exit[Any, Any]]:
