@@ -47,6 +47,7 @@ from effactor import (
     free_tell,
     free_wait_for_signal,
     gather,
+    handle,
     handler,
     perform,
     program,
@@ -62,6 +63,7 @@ from effactor.durable import Durable
 from effactor.errors import Failed, RunCancelled
 from effactor.programs import (
     Again,
+    Signal,
     checkpoint,
     free_cron,
     free_patched,
@@ -538,6 +540,21 @@ async def _give_to_dead_worker(stores: Stores, run: str) -> None:
     )
 
 
+async def _cancel_at_plain_answer(stores: Stores) -> None:
+    """This needs a `Durable` of its own, because the service has its handlers in a dict."""
+    store = stores.data if stores.is_temporal else None
+    handlers: Any = handle(Signal)(lambda _: "plain")
+    async with (
+        asyncio.timeout(120),
+        new_system() as system,
+        Durable(system, stores.runs, [waiting], handlers=handlers, store=store) as durable,
+    ):
+        await durable.start(waiting(), id="plain answer")
+        await _until(durable, "plain answer", "stuck")
+        await durable.cancel("plain answer")
+        await _until(durable, "plain answer", "cancelled")
+
+
 async def _first_deployment(stores: Stores) -> None:
     async with _deployed(1, stores) as durable:
         async with durable:
@@ -659,6 +676,7 @@ async def _empty_the_outbox(stores: Stores) -> None:
 
 async def begin(stores: Stores) -> None:
     """Leave runs unfinished, and the outbox full."""
+    await _cancel_at_plain_answer(stores)
     await _first_deployment(stores)
     with (
         patch.object(Receivers, "send", _fail_to_send),
