@@ -129,7 +129,7 @@ _NAMES_OF_TYPES: Final = {**vars(typing), **vars(abc), "typing": typing, "abc": 
 
 
 def containers_of(cls: Any) -> tuple[tuple[str, object], ...]:
-    """Return the public lists, dicts and sets of *cls* that each of its actors must replace."""
+    """Return the lists, dicts and sets of *cls* that each of its actors must replace."""
     values = members_of(cls)
     for field in values.get("__attrs_attrs__", ()):  # `__init__` assigns a default, but no copy
         values[field.name] = field.default
@@ -137,8 +137,16 @@ def containers_of(cls: Any) -> tuple[tuple[str, object], ...]:
         (name, value)
         for name, value in values.items()
         if issubclass(type(value), _CONTAINERS)
-        and not (name.startswith("_") or name.isupper() or _is_shared_on_purpose(name, cls))
+        and not (_is_special_or_constant(name, cls) or _is_shared_on_purpose(name, cls))
     )
+
+
+def _is_special_or_constant(name: str, cls: type[Any]) -> bool:
+    """Return whether *name* is like `__slots__` or `_fields_`, or was written in capitals."""
+    if name.startswith("_") and name.endswith("_"):
+        return True
+    written = (name.removeprefix(f"_{base.__name__.lstrip('_')}__") for base in cls.__mro__)
+    return any(each.isupper() for each in written)  # Python turns `__ITEMS` into `_Cart__ITEMS`
 
 
 def refuse_shared_containers(actor: object, containers: tuple[tuple[str, object], ...]) -> None:

@@ -143,7 +143,10 @@ async def test_a_container_that_all_actors_would_share_is_refused(source: str) -
         "class B(Actor):\n items: ClassVar[list[str]]\nclass A(B):\n items = []",
         "class M:\n items = []\nclass A(M, Actor):\n items: ClassVar[list[str]]",
         "class M:\n items = []\nclass A(M, Actor):\n items = ()",
-        "class A(Actor):\n ITEMS = []\n _items = []\n items = frozenset()",
+        "class A(Actor):\n ITEMS = []\n _ITEMS = []\n __ITEMS = []\n items = frozenset()",
+        "class A(Actor):\n __slots__ = []\n __all__ = []",
+        "class A(Actor):\n _items: ClassVar = []\n __items: Mapping[str, int] = {}",
+        "class A(Actor):\n _a = []\n __b = []\n def __init__(self): self._a = []; self.__b = []",
         "@attrs.define\nclass A(Actor):\n items: list = attrs.Factory(list)",
         "@attrs.define\nclass A(Actor):\n items: list = attrs.field(default=[], converter=list)",
         "@dataclass\nclass A(Actor):\n items: list = field(default_factory=list)",
@@ -160,6 +163,20 @@ async def test_a_container_that_all_actors_would_share_is_refused(source: str) -
 async def test_a_container_that_is_shared_on_purpose_or_replaced_is_accepted(source: str) -> None:
     async with ActorSystem() as system:
         await system.spawn(define(source))
+
+
+@pytest.mark.parametrize(
+    ("source", "name"),
+    [
+        ("class A(Actor):\n _items = []", "A._items"),
+        ("class A(Actor):\n __items = {}", "A._A__items"),
+        ("class M:\n _items = set()\nclass A(M, Actor):\n def on_started(self): ...", "M._items"),
+    ],
+)
+async def test_a_private_container_is_refused_too(source: str, name: str) -> None:
+    async with ActorSystem() as system:
+        with pytest.raises(TypeError, match=rf"all actors of A would share the \w+ {name};"):
+            await system.spawn(define(source))
 
 
 def test_a_setting_of_a_base_class_of_effactor_may_be_shared() -> None:
