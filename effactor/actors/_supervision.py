@@ -274,6 +274,9 @@ class AfterMessage:
 class AfterIdle:
     """Stop the actor after it has received no message for some time.
 
+    The actor does not stop while messages wait in its stash, or wait for one of its descendants. A
+    descendant's timers and its running handler do not count.
+
     Attributes:
         seconds: The time without a message, greater than 0.
     """

@@ -109,13 +109,14 @@ def take_stashed(cell: Cell) -> list[object]:
         return []
     stashed = extras.stashed
     extras.stashed = []
-    items: list[object] = []
-    for item in stashed:
-        _message, reply = unpack_item(item)
-        is_given_up = reply is not None and reply.done()
-        if not is_given_up and not is_from_cancelled_timer(item):
-            items.append(item)
-    return items
+    return [item for item in stashed if is_still_wanted(item)]
+
+
+def is_still_wanted(item: object) -> bool:
+    """Return False for an ask whose sender has stopped waiting, or a cancelled timer's message."""
+    _message, reply = unpack_item(item)
+    is_given_up = reply is not None and reply.done()
+    return not is_given_up and not is_from_cancelled_timer(item)
 
 
 def unstash_all(cell: Cell) -> int:

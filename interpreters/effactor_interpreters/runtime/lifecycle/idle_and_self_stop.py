@@ -1,5 +1,6 @@
 """Stop policies: an actor that stops by itself, after a message or after an idle time."""
 
+from collections import deque
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, ClassVar, Final, final
 
@@ -7,10 +8,12 @@ from effactor._internal.arguments import to_seconds
 from effactor._internal.quoting import outlined, quoted
 from effactor.actors._supervision import AfterIdle, AfterMessage, StopMode
 from effactor_interpreters.fibers.timer_handle import TimerHandle
+from effactor_interpreters.runtime.backlog.stash import is_still_wanted
 from effactor_interpreters.runtime.lifecycle.start_and_stop import request_stop
 from effactor_interpreters.runtime.state.cell import Cell, is_busy
+from effactor_interpreters.runtime.state.envelope import MessageEnvelope, unpack_item
 from effactor_interpreters.runtime.state.runs import acting_as
-from effactor_interpreters.runtime.state.system_messages import StopRequest
+from effactor_interpreters.runtime.state.system_messages import StopRequest, SystemMessage
 from effactor_interpreters.runtime.turns.turn import STOPPED
 
 if TYPE_CHECKING:
@@ -131,12 +134,48 @@ class IdleRule:
         if cell is None or cell.state == STOPPED or not cell.is_alive:
             return
         with acting_as(cell):
-            idle = 0.0 if is_busy(cell) else cell.clock() - self._idle_since
+            idle = 0.0 if _has_work(cell) else cell.clock() - self._idle_since
             remaining = self._seconds - idle
             if remaining > _ROUNDING_ERROR:
                 self._set_timer(cell, remaining)
             else:
                 stop_by_policy(cell, f"idle for {self._seconds:g} s")
+
+
+def _has_work(cell: Cell) -> bool:
+    """Return whether the actor is busy, or a stop would drop messages of it or of a descendant."""
+    if is_busy(cell) or any(map(is_still_wanted, _stash_of(cell))):
+        return True
+    descendants = list(cell.children.values())
+    while descendants:
+        descendant = descendants.pop()
+        if _has_backlog(descendant):
+            return True
+        descendants += descendant.children.values()
+    return False
+
+
+def _stash_of(cell: Cell) -> list[object]:
+    return [] if cell.extras_if_made is None else cell.extras_if_made.stashed
+
+
+def _has_backlog(cell: Cell) -> bool:
+    items = [*_stash_of(cell), *cell.system.world.items_in_transit(cell)]
+    if any(map(_is_backlog, items)):
+        return True
+    if cell.queue is not None:
+        return cell.queue.has_item(_is_backlog)
+    return isinstance(cell.mailbox, deque) and any(map(_is_backlog, cell.mailbox))
+
+
+def _is_backlog(item: object) -> bool:
+    """Return whether an item that waits for a descendant keeps the ancestors from being idle.
+
+    A timer's message does not, because one always waits if a heartbeat's handler is slow.
+    """
+    message, _reply = unpack_item(item)
+    is_from_timer = type(item) is MessageEnvelope and item.timer is not None
+    return not is_from_timer and not isinstance(message, SystemMessage) and is_still_wanted(item)
 
 
 def policy_of(cell: Cell, declared: object) -> StopRule | None:

@@ -209,6 +209,23 @@ class MessageQueue:
             return list(islice(self.items, limit))
         return list(islice(self._fifo.items, limit))
 
+    def has_item(self, matches: Callable[[object], bool]) -> bool:
+        """Return whether a waiting item matches. One that the inbox does not show us counts too."""
+        if any(map(matches, self.items.copy())):  # the actor's own thread may change the deque
+            return True
+        if self.inbox is None:
+            return False
+        others: list[Queued] = []
+
+        def keep(item: Queued) -> bool:
+            if not matches(item):
+                others.append(item)
+            return False
+
+        with self._lock:
+            self.inbox.sweep(keep)
+            return len(self.inbox) > len(others)
+
     def __len__(self) -> int:
         length = len(self.items) + self.waiting
         run = self.run  # the exporter of metrics calls this from its own thread

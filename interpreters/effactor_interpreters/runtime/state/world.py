@@ -173,6 +173,10 @@ class MessageRoute(Protocol):
         """Count the messages that were sent to *cell*, and have not reached its mailbox."""
         ...
 
+    def items_in_transit(self, cell: Cell) -> list[object]:
+        """List the mailbox items that are in transit to *cell*, without removing them."""
+        ...
+
     def take_in_transit(self, cell: Cell) -> list[object]:
         """Remove and return, in order, the messages that are still in transit to *cell*."""
         ...
