@@ -18,7 +18,9 @@ from itertools import chain, islice
 from types import coroutine
 from typing import TYPE_CHECKING, Any, final
 
+from effactor._internal.anyio_shield import AnyioShield
 from effactor.streams._running import MAX_CHUNK_SIZE, nothing_to_acknowledge
+from effactor_interpreters.runtime.handling.task_outcomes import error_of_task, returning_errors
 from effactor_interpreters.runtime.state.replies import settle
 from effactor_interpreters.runtime.turns.turn import as_task
 
@@ -88,11 +90,15 @@ class AsyncIterableSource:
             return self._followed_by_available(items)
         task = self._task
         if task is not None and task.done():
-            return task.result()  # None, or raises the iterable's exception
+            error = CancelledError() if task.cancelled() else error_of_task(task)
+            if error is not None:
+                raise error
+            return None
         self._consumer_wait = self._loop.create_future()
         if task is None:
             name = "source of a stream"
-            self._task = self._loop.create_task(self._iterate(), name=name, context=self._context)
+            work = returning_errors(self._loop, self._iterate())
+            self._task = self._loop.create_task(work, name=name, context=self._context)
             self._task.add_done_callback(self._ended)
         else:
             settle(self._task_wait)
@@ -190,7 +196,7 @@ class AsyncIterableSource:
         if task.cancelled():
             consumer_wait.cancel()
             return
-        error = task.exception()
+        error = error_of_task(task)
         if error is None:
             consumer_wait.set_result(None)
         else:
@@ -209,7 +215,8 @@ async def cancel_and_wait(task: Task[None] | None) -> None:
     """Cancel a task, if there is one, and wait for its end."""
     if task is not None and not task.done():
         task.cancel()
-        await wait({task})
+        with AnyioShield():
+            await wait({task})
 
 
 @coroutine

@@ -14,6 +14,7 @@ Handlers:
 The calls of programs:
 
 * `task_calls`: runs the awaitable of `free_call` in a task, and waits for a cancelled one
+* `task_outcomes`: keeps a task factory from taking a failure that is handled for an unhandled one
 
 Does not belong here: which method handles a message (that is in `effactor.actors`); whose turn it
 is (that is in `turns`); what becomes of an actor that failed (that is in `lifecycle`); dispatchers

@@ -39,6 +39,7 @@ from effactor_interpreters.fibers.parallel import BranchGroup
 from effactor_interpreters.fibers.timeouts import TimeoutWait
 from effactor_interpreters.fibers.timer_handle import TimerHandle
 from effactor_interpreters.fibers.timer_labels import TimeoutLabel
+from effactor_interpreters.runtime.handling.task_outcomes import ReturnedError, returning_errors
 from effactor_interpreters.runtime.state.owning_systems import call_within
 from effactor_interpreters.runtime.state.runs import ProgramRun, Sender
 
@@ -103,12 +104,15 @@ class TaskCall:
                 fiber.resume_died(CancelledError())
             return
         error = task.exception()
+        result = task.result() if error is None else None
+        if type(result) is ReturnedError:  # `error_of_task` written out, to save each call its cost
+            error = result.future.exception()
         if error is not None:
             keep_key(fiber)
         elif self._call is not None and self._call.unrun_step:
-            error = error_of_unrun_step(self._call, task.result())
+            error = error_of_unrun_step(self._call, result)
         if error is None:
-            fiber.resume(task.result())
+            fiber.resume(result)
         elif isinstance(error, OperationFailed):
             fiber.resume_failed(error.error)
         else:
@@ -211,7 +215,7 @@ def _has_room_for_task(system: System) -> bool:
 def _start_soon(
     system: System, work: Coroutine[Any, Any, Any], name: str | None
 ) -> asyncio.Task[Any]:
-    task: asyncio.Task[Any] = system.loop.create_task(work)
+    task: asyncio.Task[Any] = system.loop.create_task(returning_errors(system.loop, work))
     if name is not None:
         task.set_name(name)  # a user's task factory need not accept a name
     return task

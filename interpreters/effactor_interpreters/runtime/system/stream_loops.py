@@ -20,6 +20,7 @@ from effactor_interpreters.runtime.asking.stream_sources import (
     cancel_and_wait,
 )
 from effactor_interpreters.runtime.handling.task_calls import await_in_task
+from effactor_interpreters.runtime.handling.task_outcomes import error_of_task, returning_errors
 from effactor_interpreters.runtime.state.replies import settle
 from effactor_interpreters.runtime.state.runs import Sender
 from effactor_interpreters.runtime.state.system import System
@@ -130,8 +131,9 @@ class _Pump:
         system = self.system
         task = self.task
         if task is not None and task.done():
-            if not task.cancelled():
-                task.result()  # re-raise the stream's error, if any
+            error = error_of_task(task)
+            if error is not None:
+                raise error
             return None
         if self._given is not None and not self._given.done():
             raise RuntimeError(
@@ -143,7 +145,7 @@ class _Pump:
         self._given = given
         if task is None:
             work = run_free(system, self._serve().ensure(self.run.close), is_new=False)
-            task = system.loop.create_task(work, name="async for")
+            task = system.loop.create_task(returning_errors(system.loop, work), name="async for")
             self.task = task
             task.add_done_callback(self._ended)
         else:
@@ -172,7 +174,7 @@ class _Pump:
         given = self._given
         if given is None or given.done():
             return
-        error = None if task.cancelled() else task.exception()
+        error = error_of_task(task)
         if error is None:
             given.set_result(None)
         else:
