@@ -9,6 +9,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any, Generic, override
 
+from effactor._internal.anyio_shield import AnyioShield
 from effactor.actors._actor import Actor
 from effactor.actors._errors import ActorStopped, AskTimeout
 from effactor.actors._ref import HowToStop
@@ -226,14 +227,16 @@ class AgentRun(Iterated[TaskEvent], Generic[Out_co]):  # noqa: UP046
 
     async def _wait_until_stopped(self) -> None:
         try:
-            await self._actor.join()
+            with AnyioShield():
+                await self._actor.join()
         except CancelledError:
             # We were cancelled while waiting for the agent to stop. If the agent's children are
             # still running, perhaps in another process, nobody else would stop them. So we force
             # the stop, and wait for it before we re-raise.
             if self._actor.has_work_elsewhere:
                 self._actor.stop("now")
-                await self._actor.join()
+                with AnyioShield():
+                    await self._actor.join()
             raise
 
     def __await__(self) -> Generator[Any, Any, TaskResult[Out_co]]:

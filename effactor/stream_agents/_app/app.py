@@ -12,6 +12,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Final, Protocol, Self, TypedDict, Unpack, final, overload, override
 
+from effactor._internal.anyio_shield import AnyioShield
 from effactor._internal.applications import add_application
 from effactor._internal.arguments import (
     Duration,
@@ -564,7 +565,8 @@ class App:
             here.stop_soon(partial(self.stop, timeout=timeout))
         elif here is not None:
             try:
-                await here.stop(timeout)
+                with AnyioShield():
+                    await here.stop(timeout)
             finally:
                 if self._system is here:
                     self._system = None

@@ -27,6 +27,7 @@ from typing import (
     runtime_checkable,
 )
 
+from effactor._internal.anyio_shield import AnyioShield
 from effactor_interpreters.storage.django_databases import (
     driver_connection_of,
     is_django_connection,
@@ -150,7 +151,8 @@ async def _run_blocking[A](
     except asyncio.CancelledError:
         # Wait for the thread to finish. The user's code is about to roll back or close the
         # connection, and two threads must not use it concurrently.
-        await asyncio.gather(calling, return_exceptions=True)
+        with AnyioShield():
+            await asyncio.gather(calling, return_exceptions=True)
         raise
 
 
@@ -214,7 +216,9 @@ class OfAsyncpg:
             outcome = await self._run_statements(schema, transaction)
         except BaseException:
             if not self._connection.is_closed():
-                await self._connection.execute(f"ROLLBACK TO {_SAVEPOINT}; RELEASE {_SAVEPOINT}")
+                rollback = f"ROLLBACK TO {_SAVEPOINT}; RELEASE {_SAVEPOINT}"
+                with AnyioShield():
+                    await self._connection.execute(rollback)
             raise
         await self._connection.execute(f"RELEASE {_SAVEPOINT}")
         return outcome

@@ -16,6 +16,7 @@ Rejected:
 * Eager tasks. Each ask would need a task of its own.
 """
 
+import sys
 from asyncio import CancelledError, Future, Task
 from collections.abc import Callable
 from contextvars import Context
@@ -58,6 +59,10 @@ from effactor_interpreters.runtime.lifecycle.start_and_stop import (
     stop_cell,
     stop_idle,
 )
+from effactor_interpreters.runtime.lifecycle.task_groups import (
+    is_cancelled_by_anyio,
+    report_cancellation_by_group,
+)
 from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.envelope import MessageEnvelope, envelope_of
 from effactor_interpreters.runtime.state.handler_outcomes import (
@@ -69,7 +74,13 @@ from effactor_interpreters.runtime.state.handler_outcomes import (
 )
 from effactor_interpreters.runtime.state.held_sends import try_hold
 from effactor_interpreters.runtime.state.loop_checks import check_on_loop
-from effactor_interpreters.runtime.state.replies import EndCallback, ProgramWait, Wait, wait_for
+from effactor_interpreters.runtime.state.replies import (
+    EndCallback,
+    ProgramWait,
+    Wait,
+    wait_for,
+    wait_for_program,
+)
 from effactor_interpreters.runtime.state.runs import Sender, acting_as, result_for_caller
 from effactor_interpreters.runtime.state.system import System
 from effactor_interpreters.runtime.state.thread_turn import also_in_threads
@@ -283,7 +294,7 @@ class ActorCell(Cell):
         fiber = self.system.new_fiber(self.system.table, self)
         outcome = timed_program(self, fiber.start, program)
         if outcome is None:
-            outcome = yield from wait_for(ProgramWait(fiber))
+            outcome = yield from wait_for_program(ProgramWait(fiber))
         return result_for_caller(self.system, outcome)
 
     @override
@@ -298,6 +309,20 @@ class ActorCell(Cell):
                 self.run_outside_handler(take_step, fiber.turn)
 
     # ------------------------------------------------------------ as an asyncio task
+
+    @override
+    def cancel(self, msg: object = None) -> bool:
+        """Cancel what the handler waits for. A task group may also cancel an idle actor."""
+        driver = self.driver
+        if driver is None:
+            report_cancellation_by_group(self, sys._getframe(1))
+            return False
+        driver.cancel(msg)
+        if type(driver.waiting) is ProgramWait and is_cancelled_by_anyio(self):
+            # The wait lasts until the program has cleaned up, and anyio would cancel it again and
+            # again. Only the handler can enter a shield, because anyio is iterating over its tasks.
+            self.resume()
+        return True
 
     def add_done_callback(self, function: Callable[[Any], object], *, context: Any = None) -> None:
         """Call *function* with this object when the actor has stopped, as a task does."""

@@ -8,6 +8,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Any, cast
 
+from effactor._internal.anyio_shield import AnyioShield
 from effactor._internal.lazy_annotations import signature
 from effactor._internal.quoting import quoted
 from effactor.actors._actor import Actor
@@ -101,7 +102,8 @@ async def start_cell(cell: Cell) -> None:
         if cell.state != STOPPED:
             # Stop the actor. The cancelled caller never gets its ref, so nobody else could stop it.
             cell.system.world.deliver(cell, stop_of_interrupted_spawn(), urgent=True)
-            await join(cell)
+            with AnyioShield():
+                await join(cell)
         raise
 
 

@@ -10,6 +10,7 @@
 * `idle_and_self_stop`: stop policies, under which an actor stops after a message, or after an idle
   time
 * `cancelled_handlers`: the grace period of a handler that ignores its cancellation, and its end
+* `task_groups`: a task group that a hook has opened, and that later cancels the actor
 * `join`: waiting until an actor has stopped; refuses a handler that joins its own actor
 * `shutdown`: the phases of a shutdown, the order in which actors stop, the deadline; `serve`
 * `finishing_runs`: the wait of a graceful shutdown for running programs, and their log line

@@ -33,6 +33,7 @@ from effactor_interpreters.runtime.lifecycle.start_and_stop import (
     run_on_started,
     stop_children,
 )
+from effactor_interpreters.runtime.lifecycle.task_groups import enter_shield_for_good
 from effactor_interpreters.runtime.state import replies
 from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.cell_extras import instance_of
@@ -93,6 +94,7 @@ def _end_instance(cell: Cell, error: BaseException | None, message: object) -> S
         extras.instance_over = True
         if cell.behavior.has_stopped:
             yield from run_last_hook(cell, "on_stopped")
+    enter_shield_for_good()
     if cell.children and not keeps_children:
         # Stop any new children that the `on_stopped` hook has spawned.
         yield from stop_children(cell, "now")
@@ -153,6 +155,7 @@ def _begin_instance(cell: Cell, error: BaseException | None) -> Steps[BaseExcept
             raise
         if has_hook_returned and cell.behavior.has_stopped:
             yield from run_last_hook(cell, "on_stopped")
+        enter_shield_for_good()
         return error_for_sender(cell, replies.START_OF, failure)
     extras.instance_over = False
     extras.failed_starts = 0

@@ -30,6 +30,7 @@ from effactor_interpreters.fibers.diagnosis.exception_notes import is_reported, 
 from effactor_interpreters.fibers.outcomes import FATAL
 from effactor_interpreters.runtime.lifecycle import restart, start_and_stop
 from effactor_interpreters.runtime.lifecycle.shutdown import shutdown_of
+from effactor_interpreters.runtime.lifecycle.task_groups import enter_shield
 from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.cell_extras import instance_of
 from effactor_interpreters.runtime.state.restart_limit import Restarts
@@ -77,6 +78,7 @@ class _Decision(NamedTuple):
 
 def handle_failure(cell: Cell, failure: FailureNotice) -> Steps[None]:
     """Supervise an actor for a queued failure, unless the actor has restarted since then."""
+    cell.extras.has_notice_of_group = False  # anyio cancels again if this was another notice
     if not failure.is_over(cell):
         yield from supervise(cell, failure.error, failure.message, failure.unread)
 
@@ -95,6 +97,7 @@ def supervise(
     received. We call it once the strategy has decided, so that one line of the log has both the
     error and the restart.
     """
+    enter_shield(cell)
     report = report or partial(_log_restart, cell, error)
     if isinstance(message, SystemMessage):
         message = None

@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Protocol, final, override
 from weakref import ReferenceType, ref
 
+from effactor._internal.anyio_shield import AnyioShield
 from effactor.actors._ref import ActorRef
 
 if TYPE_CHECKING:
@@ -120,6 +121,10 @@ class CellExtras:
     restarts: Restarts | None = None  # this actor's recent restarts, for `max_restarts`
     # The children's recent restarts, if the strategy counts all children together.
     restarts_of_children: Restarts | None = None
+
+    # Task groups that have cancelled the actor: see `lifecycle/task_groups.py`.
+    has_notice_of_group: bool = False  # whether that failure waits in the mailbox
+    shields: tuple[AnyioShield, ...] = ()  # those that the last hooks must leave, oldest first
 
     # Stop.
     # Why the actor was asked to stop. Once the mailbox is closed, `ClosedMailbox` holds the reason

@@ -5,17 +5,19 @@ object too, and tasks outside of actors wait on a future. A handler instead yiel
 own cell, which saves an iteration of the event loop. A program waits with a `FiberWait`.
 """
 
-from asyncio import CancelledError, Future
+from asyncio import Future
 from collections.abc import Callable, Generator
 from contextvars import Context
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final, Protocol, cast, final, override
 
+from effactor._internal.anyio_shield import AnyioShield
 from effactor.actors._errors import ActorStopped
+from effactor.programs._exits import Interrupted
 from effactor.programs._names import brief_outline
 from effactor_interpreters.runtime.state.handler_outcomes import as_failure
 from effactor_interpreters.runtime.turns.current_task import coroutine
-from effactor_interpreters.runtime.turns.turn import Pause, Waiter
+from effactor_interpreters.runtime.turns.turn import Pause, Waiter, cancelled_error
 
 if TYPE_CHECKING:
     from effactor_interpreters.fibers.fiber import Fiber
@@ -115,8 +117,7 @@ class Wait(Pause):
         """Settle by raising CancelledError in the waiting handler."""
         if self.finished:
             return False
-        error = CancelledError() if msg is None else CancelledError(msg)
-        self.set_exception(error)
+        self.set_exception(cancelled_error(msg))
         if self.target is not None:
             self.target.system.world.on_ask_cancelled(self.target)
         return True
@@ -137,10 +138,11 @@ class Wait(Pause):
 class ProgramWait(Wait):
     """Lets a handler wait for a program to finish."""
 
-    __slots__ = ("fiber",)
+    __slots__ = ("cancel_message", "fiber")
 
     def __init__(self, fiber: Fiber[Sender]) -> None:
         super().__init__(None, "a program")
+        self.cancel_message: object = None
         self.fiber: Fiber[Sender] = fiber
         fiber.on_end = self.set_result
 
@@ -149,6 +151,7 @@ class ProgramWait(Wait):
         """Interrupt the program; the wait ends when its finalizers have run."""
         if self.finished:
             return False
+        self.cancel_message = msg
         self.fiber.interrupt()
         return True
 
@@ -177,6 +180,19 @@ def wait_for(wait: Wait) -> Generator[Wait, None, Any]:
             raise wait.error
         finally:
             wait.error = None  # breaks the cycle of exception, traceback and frame
+    return wait.value
+
+
+@coroutine
+def wait_for_program(wait: ProgramWait) -> Generator[Wait, None, Any]:
+    """Wait in a handler's coroutine until a program has ended, and return its outcome."""
+    if not wait.finished:
+        yield wait
+    while not wait.finished:  # `ActorCell.cancel` has resumed us, so that we enter the shield
+        with AnyioShield():
+            yield wait
+    if wait.cancel_message is not None and type(wait.value) is Interrupted:
+        raise cancelled_error(wait.cancel_message)
     return wait.value
 
 

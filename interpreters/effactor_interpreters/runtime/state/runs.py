@@ -7,6 +7,7 @@ from contextlib import suppress
 from contextvars import Context, copy_context
 from typing import TYPE_CHECKING, Any, Final, override
 
+from effactor._internal.anyio_shield import AnyioShield
 from effactor._internal.context_managers import contextmanager
 from effactor.actors._ref import ActorRef, Unbound
 from effactor.programs._errors import CleanupFailed
@@ -285,7 +286,8 @@ async def end_of(fiber: Fiber[Sender]) -> Exit[Any, Any]:
     except CancelledError:
         fiber.interrupt()
         while fiber.outcome is None:
-            with suppress(CancelledError):  # keep waiting for cleanup even if cancelled again
+            # Keep waiting for the cleanup, even if we are cancelled again.
+            with suppress(CancelledError), AnyioShield():
                 await _future_of_end(fiber)
         raise
 

@@ -20,7 +20,7 @@ Rejected: a lock around the actor's timers, watches and stash. Each ordinary act
 from asyncio import CancelledError
 from collections.abc import Awaitable, Callable
 from concurrent.futures import Future
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from contextvars import Context, ContextVar, copy_context
 from dataclasses import dataclass
 from functools import partial, wraps
@@ -28,6 +28,7 @@ from inspect import iscoroutinefunction
 from threading import get_ident
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
+from effactor._internal.anyio_shield import AnyioShield
 from effactor._internal.quoting import text_of
 from effactor.actors._actor import Actor
 from effactor.actors._errors import ActorStopped
@@ -202,7 +203,8 @@ class ThreadTurn:
                 wake_up = system.loop.create_future()
                 self._wake_up = wake_up
                 try:
-                    yield from wake_up
+                    with nullcontext() if cancellation is None else AnyioShield():
+                        yield from wake_up
                 except CancelledError as error:
                     self._on_cancelled()
                     if self.future.cancel() or system.out_of_time:

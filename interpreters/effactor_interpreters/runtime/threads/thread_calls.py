@@ -25,6 +25,7 @@ from contextvars import copy_context
 from inspect import isawaitable, iscoroutine
 from typing import TYPE_CHECKING, Final, final, override
 
+from effactor._internal.anyio_shield import AnyioShield
 from effactor._internal.quoting import error_text, quoted
 from effactor._steps.running_calls import current_call
 from effactor._steps.scopes import current_scope
@@ -203,7 +204,7 @@ async def _wait_ignoring_cancellations(future: asyncio.Future[_Outcome]) -> None
     Code that cancels all tasks cancels this task twice: directly, and again through its program.
     """
     while not future.done():
-        with suppress(asyncio.CancelledError):
+        with suppress(asyncio.CancelledError), AnyioShield():
             await asyncio.wait([future])
 
 

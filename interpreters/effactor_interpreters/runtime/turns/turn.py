@@ -72,6 +72,11 @@ def as_task[A, R](
         current_tasks.swap(loop, previous)
 
 
+def cancelled_error(msg: object) -> CancelledError:
+    """Return the error that `Task.cancel(msg)` raises."""
+    return CancelledError() if msg is None else CancelledError(msg)
+
+
 class Waiter(Protocol):
     """An object that waits for a `Pause`, usually an actor's cell."""
 
@@ -100,6 +105,7 @@ class Driver:
 
     __slots__ = (
         "answer",
+        "cancel_message",
         "cancellations",
         "grace",
         "is_wait_cancelled",
@@ -119,6 +125,8 @@ class Driver:
         self.waiting: Pause | Future[object] | None = None
         self.since: float | None = None  # the time at which the handler began to wait
         self.must_cancel: bool = False  # whether to cancel the handler's next wait immediately
+        # The argument of the latest cancellation. anyio recognizes its own `CancelledError` by it.
+        self.cancel_message: object = None
         # Whether `waiting` was cancelled. A `Pause` raises that error inside of the handler, so
         # the step that resumes the handler cannot see it otherwise.
         self.is_wait_cancelled: bool = False
@@ -141,6 +149,7 @@ class Driver:
 
     def interrupt(self, msg: object = None) -> None:
         """Cancel the handler as `cancel` does, but do not increment `cancellations`."""
+        self.cancel_message = msg
         if self.waiting is not None and self.waiting.cancel(msg=msg):
             self.is_wait_cancelled = True
         else:
@@ -149,6 +158,7 @@ class Driver:
     def forget_cancel(self) -> None:
         """Forget a cancellation that has not reached the handler."""
         self.must_cancel = False
+        self.cancel_message = None
         self.cancellations = 0
 
     def drop_pending_cancel(self) -> Generator[object, Any]:
@@ -413,7 +423,7 @@ class TurnTaker[S: TurnScheduler]:
             return
         driver.waiting = waited
         # A cancellation that came while the handler ran applies to this wait.
-        if driver.must_cancel and waited.cancel():
+        if driver.must_cancel and waited.cancel(driver.cancel_message):
             driver.must_cancel = False
             driver.is_wait_cancelled = True
 
@@ -447,7 +457,7 @@ class TurnTaker[S: TurnScheduler]:
         # If the handler was cancelled after its awaited future had completed, it has not seen the
         # cancellation yet. Throw `CancelledError` into it now.
         if driver.must_cancel and not isinstance(error, CancelledError):
-            error = CancelledError()
+            error = cancelled_error(driver.cancel_message)
         was_wait_cancelled = driver.is_wait_cancelled
         driver.is_wait_cancelled = False
         driver.must_cancel = False
