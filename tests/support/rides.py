@@ -31,6 +31,14 @@ def ride(rider: str, stops: int = 1) -> Do[list[object]]:
 
 
 @program
+def metered_ride() -> Do[list[int]]:
+    """Return the values of two signals called "stop" that are numbers, and the "paid" between."""
+    first = yield from free_wait_for_signal("stop", int)
+    paid = yield from free_wait_for_signal("paid", int)
+    return [first, paid, (yield from free_wait_for_signal("stop", int))]
+
+
+@program
 def refused_ride() -> Do[None, NoDriver]:
     yield from free_wait_for_signal("stop")
     yield from fail(NoDriver())
@@ -79,6 +87,7 @@ def dispatcher(run: str) -> Do[str]:
 
 WORKFLOWS: Final[tuple[Any, ...]] = (
     ride,
+    metered_ride,
     refused_ride,
     paid_ride,
     first_of_two,

@@ -15,6 +15,7 @@ from rides import (
     book,
     dispatcher,
     first_of_two,
+    metered_ride,
     paid_ride,
     refused_ride,
     ride,
@@ -110,6 +111,29 @@ async def test_a_key_stands_for_one_signal_also_after_the_end(engine: Engine) ->
         await stop(runs, "r", "zoo", event="e2")
         with pytest.raises(LookupError, match="has ended"):
             await stop(runs, "r", "pier", event="e3")
+
+
+@everywhere
+async def test_a_signal_that_was_set_aside_frees_its_key(engine: Engine) -> None:
+    async with open_runs(engine) as runs:
+
+        async def is_free(key: str) -> bool:
+            try:
+                await runs.signal("r", "unread", key=key)
+            except ValueError:
+                return False
+            return True
+
+        await runs.start(metered_ride(), id="r")
+        await runs.signal("r", "paid", "before its wait", key="early")
+        await runs.signal("r", "paid", 2, key="kept")
+        await stop(runs, "r", 1)
+        await until(lambda: is_free("early"))
+        await stop(runs, "r", "during its wait", event="late")
+        await until(lambda: is_free("late"))
+        assert not await is_free("kept")
+        await stop(runs, "r", 3)
+        assert await runs.result("r") == [1, 2, 3]
 
 
 @everywhere

@@ -2,19 +2,24 @@
 
 After each call, the runs get the time to react. Without that, a signal could arrive just before
 the end of its run in one interpreter, and just after it in the other.
+
+Other calls arrive without a pause, while the service shuts down. Their answers depend on the order,
+but each must come, and must be true of what the store has afterwards.
 """
 
 import asyncio
+from collections.abc import Awaitable, Callable
 from random import Random
 from typing import Any, Final, NamedTuple
 
 import pytest
 from effort import seeds
-from lives import process
+from lives import SERVICE, outsider, process
 from rides import (
     WORKFLOWS,
     dispatcher,
     first_of_two,
+    metered_ride,
     paid_ride,
     refused_ride,
     ride,
@@ -22,14 +27,16 @@ from rides import (
     tour,
 )
 
-from effactor import ActorSystem, Runs
+from effactor import ActorSystem, Durable, Runs
+from effactor.errors import ActorStopped, RunCancelled, RunSuspended
 from effactor.interpreters import simulate
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 pytestmark = pytest.mark.search
 
 IDS: Final = ["a", "b", "c", "orders/7"]
 NAMES: Final = ["stop", "stop", "stop", "paid", "go"]
-KEYS: Final = [None, None, None, "k1", "k2"]
+KEYS: Final = [None, None, "k1", "k2"]
 BAD_IDS: Final = [7, None, "", "a\nb", "é" * 501]
 BAD_NAMES: Final = [7, "\texit", "a\0b", "é" * 501]
 BAD_KEYS: Final = [7, "", "a\0b", "é" * 5000]
@@ -49,7 +56,8 @@ def draw_call(random: Random, number: int) -> Call:
     run = one_of(IDS, BAD_IDS)
     (verb,) = random.choices(["start", "run", "signal", "cancel", "result"], [4, 1, 10, 2, 2])
     if verb == "signal":
-        return Call(verb, (run, one_of(NAMES, BAD_NAMES), number), {"key": one_of(KEYS, BAD_KEYS)})
+        value = number if random.random() < 0.6 else f"no number {number}"
+        return Call(verb, (run, one_of(NAMES, BAD_NAMES), value), {"key": one_of(KEYS, BAD_KEYS)})
     if verb in {"cancel", "result"}:
         return Call(verb, (run,), {})
     other = random.choice(IDS)
@@ -57,6 +65,7 @@ def draw_call(random: Random, number: int) -> Call:
         *(ride("ada"), ride(rider="ada", stops=1), ride("ada", 3), ride("bob", 0), ride("leg")),
         *(refused_ride(), paid_ride(), first_of_two(), shuttle()),
         *[tour(other)] * 5,
+        *[metered_ride()] * 5,
         *(tour(None), dispatcher(other)),
     ]
     return Call(verb, (random.choice(programs),), {"id": run})
@@ -100,3 +109,91 @@ def test_runs_in_memory_answer_as_durable_runs_do(seed: int) -> None:
     expected = simulate(durably, seed, jitter=0).value
     found = simulate(in_memory, seed, jitter=0).value
     assert list(zip(calls, found, strict=True)) == list(zip(calls, expected, strict=True))
+
+
+class Arrivals:
+    """Random calls, which begin one after another without waiting for their answers."""
+
+    def __init__(self, seed: int) -> None:
+        self._random = Random(seed)
+        self._tasks: list[tuple[Call, asyncio.Task[object]]] = []
+        self._arriving: asyncio.Task[None] | None = None
+
+    async def begin(self, runs: Runs, system: ActorSystem) -> None:
+        """Let calls arrive until *system* has shut down. Return after some of them."""
+        self._arriving = asyncio.create_task(self._arrive(runs, system))
+        for _ in range(self._random.randrange(1, 40)):
+            await asyncio.sleep(0)
+
+    async def _arrive(self, runs: Runs, system: ActorSystem) -> None:
+        for number in range(60):
+            call = draw_call(self._random, number)
+            if self._random.random() < 0.4:
+                verb = self._random.choice(["start", "run"])
+                call = Call(verb, (ride("ada"),), {"id": f"new {number}"})
+            self._tasks.append((call, asyncio.create_task(self._answer(runs, system, call))))
+            await asyncio.sleep(0)
+
+    async def _answer(self, runs: Runs, system: ActorSystem, call: Call) -> object:
+        if system_of(system).is_closed and call.verb == "result":
+            return None  # a `Durable` would wait for the next worker, as a client does
+        try:
+            return await getattr(runs, call.verb)(*call.args, **call.kwargs)
+        except Exception as error:
+            return error
+
+    async def check(self, exists: Callable[[str], Awaitable[bool]], *, ended: type) -> None:
+        """Check that each call ends, and that exactly the accepted new runs exist."""
+        assert self._arriving is not None
+        await self._arriving
+        await asyncio.sleep(SETTLED)
+        assert [call for call, task in self._tasks if not task.done()] == []
+        for call, task in self._tasks:
+            run = call.kwargs.get("id")
+            if isinstance(run, str) and run.startswith("new"):
+                answer = task.result()
+                is_refused = type(answer) in {ActorStopped, RuntimeError}
+                assert is_refused or type(answer) is (ended if call.verb == "run" else type(None))
+                assert await exists(run) != is_refused
+
+
+@pytest.mark.parametrize("seed", seeds(15))
+def test_each_call_ends_if_a_system_shuts_down_while_calls_arrive(seed: int) -> None:
+    async def scenario() -> bool:
+        arrivals = Arrivals(seed)
+        async with ActorSystem() as system:
+            await arrivals.begin(system.runs, system)
+            await system.shutdown("now" if seed % 3 == 0 else "graceful", timeout=SETTLED)
+
+        async def exists(run: str) -> bool:
+            try:
+                return not await system.runs.cancel(run)
+            except LookupError:
+                return False
+
+        await arrivals.check(exists, ended=RunCancelled)
+        return True
+
+    assert simulate(scenario, seed, jitter=0).value
+
+
+@pytest.mark.parametrize("seed", seeds(15))
+def test_each_call_ends_if_a_worker_stops_while_calls_arrive(seed: int) -> None:
+    async def scenario() -> bool:
+        arrivals = Arrivals(seed)
+        async with (
+            ActorSystem() as system,
+            Durable(system, "shop.db", WORKFLOWS, service=SERVICE) as durable,
+        ):
+            await arrivals.begin(durable, system)
+            if seed % 3 == 0:
+                await system.shutdown()
+        async with outsider(*WORKFLOWS) as client:
+
+            async def exists(run: str) -> bool:
+                return run in [status.id for status in await client.runs()]
+
+            await arrivals.check(exists, ended=RunSuspended)
+        return True
+
+    assert simulate(scenario, seed, jitter=0).value
