@@ -9,10 +9,12 @@ users, gets its module name from here. Only public errors have their `__module__
 
 import re
 import sys
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 from functools import lru_cache
 from importlib import import_module
-from typing import Final
+from inspect import CO_COROUTINE
+from types import FrameType
+from typing import Final, final
 
 _DOTTED_NAME_IN_EFFACTOR: Final = re.compile(r"\b(effactor(?:_interpreters)?(?:\.\w+)+)\.(\w+)")
 
@@ -73,6 +75,55 @@ def name_of_script(variables: Mapping[str, object]) -> str:
     if name != "__main__":  # it was started with `python -m`
         return name.removesuffix(".__main__")
     return _module_in_file(str(variables.get("__file__") or "__main__"))
+
+
+def second_copy_of_script() -> str | None:
+    """Return the name under which the running script has also been imported, if it has."""
+    script = sys.modules["__main__"]
+    name = name_of_script(vars(script))
+    imported = sys.modules.get(name)
+    if imported is None or imported is script:
+        return None
+    # Under `python -m shop`, or a command such as `pytest`, the name is that of a package.
+    files = {_module_in_file(str(vars(module).get("__file__"))) for module in (script, imported)}
+    return name if len(files) == 1 else None
+
+
+@final
+class ScriptChoice:
+    """Says which copy of the script a system works with, and so what a stored name in it means.
+
+    A script that is also imported has each of its classes twice. With `uvicorn.run("main:app")`
+    the imported copy does the work. If a module merely imports the script, `__main__` does.
+
+    Attributes:
+        prefers_import: Whether we have seen that the system works with the imported copy.
+    """
+
+    def __init__(self) -> None:
+        self.prefers_import: bool = False
+
+    def on_system_created(self) -> None:
+        """Prefer the imported copy if its code is creating the system.
+
+        If it does that for a coroutine of `__main__`, the system is still that of `__main__`.
+        """
+        name = second_copy_of_script()
+        frame: FrameType | None = None if name is None else sys._getframe()  # pyright: ignore[reportPrivateUsage]
+        while frame is not None:
+            module = frame.f_globals.get("__name__")
+            if module == "__main__" and frame.f_code.co_flags & CO_COROUTINE:
+                self.prefers_import = False
+                return
+            self.prefers_import |= module == name
+            frame = frame.f_back
+
+    def on_workflows_listed(self, modules: Collection[str]) -> None:
+        """Prefer the copy that is among the *modules* of the system's workflows, if one is."""
+        if "__main__" in modules:
+            self.prefers_import = False
+        elif second_copy_of_script() in modules:
+            self.prefers_import = True
 
 
 @lru_cache(maxsize=16)  # a store asks for each value that it writes

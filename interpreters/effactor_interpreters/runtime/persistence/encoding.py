@@ -5,6 +5,7 @@ from functools import cached_property
 from typing import TYPE_CHECKING
 
 from effactor._internal.arguments import check_type
+from effactor._internal.module_names import ScriptChoice
 from effactor.topics._codecs import Codec
 from effactor.topics._renames import NO_RENAMES, Renames
 from effactor_interpreters.runtime.state.parts import Part
@@ -24,6 +25,7 @@ class Encoding(Part):
     Attributes:
         codec: The codec for topics and messages, with the renames applied.
         renames: The former names of classes and fields.
+        script: Which copy of the script the system works with, if the script is also imported.
     """
 
     def __init__(self, codec: Codec | None, renames: Mapping[str, object] | None) -> None:
@@ -31,6 +33,8 @@ class Encoding(Part):
         check_type("ActorSystem", "codec", codec, Codec | None, example)
         self.codec: Codec = codec or Codec()
         self.renames: Renames = NO_RENAMES
+        self.script: ScriptChoice = ScriptChoice()
+        self.script.on_system_created()
         if renames is not None:
             # That package is slow to import, so only a system with renames pays for it.
             from effactor_interpreters.storage.values.checked_renames import checked_renames
@@ -43,7 +47,7 @@ class Encoding(Part):
         """The serializer for stores. It is created lazily, because its module is slow to import."""
         from effactor_interpreters.storage import values
 
-        return values.Values(self.renames, conversions=self.codec._conversions)
+        return values.Values(self.renames, conversions=self.codec._conversions, script=self.script)
 
     @cached_property
     def values_of_actors(self) -> Values:

@@ -9,7 +9,7 @@ from effactor._internal.declared import declared_fields
 from effactor._internal.quoting import class_of, quoted
 from effactor.topics._renames import FieldEntry, RefusedChange, Renames
 from effactor_interpreters.storage.lazy_user_imports import load_lazy_imports
-from effactor_interpreters.storage.values.class_names import class_at
+from effactor_interpreters.storage.values.class_names import classes_at
 from effactor_interpreters.storage.values.forms import FORMS
 
 _KEY: Final = re.compile(r"[\w.-]+[.:][\w.]+")
@@ -36,7 +36,8 @@ def checked_renames(where: str, given: Mapping[str, object] | None) -> Renames:
             _refuse_type_as_conversion(where, dotted, new)
             classes[dotted] = new
         elif new is None or callable(new) or (isinstance(new, str) and new.isidentifier()):
-            fields.append(FieldEntry(_owner_of(where, dotted), dotted.rpartition(".")[2], new))
+            former = dotted.rpartition(".")[2]
+            fields += [FieldEntry(owner, former, new) for owner in _owners_of(where, dotted)]
         else:
             _refuse_entry(where, key, new)
     renames = Renames(classes, tuple(fields))
@@ -54,26 +55,27 @@ def _refuse_entry(where: str, key: object, new: object) -> NoReturn:
 def _refuse_type_as_conversion(where: str, key: str, new: type[Any]) -> None:
     """Refuse `{"shop.Order.total": int}`, which would count as the rename of a nested class."""
     owner, _, former = key.rpartition(".")
-    if new in _BUILTIN_VALUES and class_at(owner) is not None:
+    if new in _BUILTIN_VALUES and classes_at(owner):
         raise TypeError(
             f"{where}: renames maps {key!r} to the class {new.__name__}; to convert the field, "
             f'write lambda old: {{"new_name": {new.__name__}(old["{former}"])}}'
         )
 
 
-def _owner_of(where: str, key: str) -> type[Any]:
+def _owners_of(where: str, key: str) -> list[type[Any]]:
     load_lazy_imports()
     name = key.rpartition(".")[0]
-    owner = class_at(name)
-    if owner is None:
+    owners = classes_at(name)
+    if not owners:
         raise ValueError(
             f"{where}: renames has {key!r}, but no class {name} is loaded; write the module, the "
             "current name of the class and the former field, and import that module first; to "
             "rename a class, map its former name to the class itself"
         )
+    owner = owners[0]
     if declared_fields(cast("Any", owner)) is None:  # mypy takes no class for a `Hashable`
         raise ValueError(
             f"{where}: renames has {key!r}, but {owner.__name__} declares no fields; name a "
             "dataclass, a model or the like, or an @actormethod, as in 'shop.Cart.add.item'"
         )
-    return owner
+    return owners

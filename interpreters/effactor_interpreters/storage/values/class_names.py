@@ -3,6 +3,10 @@
 If a class is bound to a variable with a different name, both names are stored:
 `shop.errors:Declined=CardError`.
 
+A script that is also imported has one name for both of its copies, and `ScriptChoice` says which
+copy that name means. If it means `__main__`, a class of the imported copy is stored with its name
+repeated, as in `main:Order=Order`.
+
 A name is only looked up in the dicts of loaded modules, so a forged name cannot import or run
 anything. effactor's public modules are the exception, because they load their names lazily.
 
@@ -24,10 +28,12 @@ from weakref import WeakKeyDictionary
 
 from effactor._internal.attributes import variables_of
 from effactor._internal.module_names import (
+    ScriptChoice,
     importable_module,
     is_effactor_module,
     module_of,
     public_package,
+    second_copy_of_script,
 )
 from effactor.actors._actor import Actor
 from effactor.actors._methods import is_method_message, message_classes
@@ -50,8 +56,9 @@ _PUBLIC_MODULE: Final = re.compile(r"effactor(\.(?!cli|testing)[a-z]\w*)*")
 class ClassNames:
     """Converts between classes and their stored names, taking `renames=` into account."""
 
-    def __init__(self, renames: Renames) -> None:
+    def __init__(self, renames: Renames, script: ScriptChoice | None = None) -> None:
         self.renames: Final = renames
+        self.script: Final = script or ScriptChoice()
         self._original_names: dict[type[Any], list[str]] = {}  # the parts of each dotted name
         for former, cls in renames.classes.items():
             self._original_names.setdefault(cls, former.split("."))
@@ -119,6 +126,25 @@ class ClassNames:
             return cls
         return self._look_up(name)
 
+    def name_of_variable(self, value: object) -> str | None:
+        """Return a name under which `variable_at` finds *value*, such as an alias or a sentinel."""
+        names = _names_of_variable(value)
+        return next((name for name in names if self.variable_at(name) is value), None)
+
+    def variable_at(self, name: str) -> object:
+        """Return the variable or type parameter with a name such as `shop:Cart.EMPTY`, or None."""
+        return _variable_at(name, prefers_import=self.script.prefers_import)
+
+    def why_unnamed(self, cls: type[Any]) -> str:
+        """Say why *cls* has no stored name, and what to do."""
+        if cls.__module__ == "__main__" and self.script.prefers_import:
+            name = second_copy_of_script()
+            return (
+                f"{cls.__qualname__} is from the script, but this system works with the copy that "
+                f"has been imported as {name}; move the class to a module that both import"
+            )
+        return f"{cls.__qualname__} is not found in {cls.__module__}; define it at top level"
+
     def _renamed(self, dotted: str) -> type[Any] | None:
         """Follow `renames=`. A renamed class takes along what is in it, such as `@actormethod`s."""
         renamed = self.renames.classes
@@ -132,7 +158,9 @@ class ClassNames:
         variable, _, own_name = name.partition("=")
         cls = self._renamed(variable.replace(":", ".")) if self.renames.classes else None
         if cls is None:
-            cls = _loaded_class(variable)
+            cls = _loaded_class(variable, prefers_import=self.script.prefers_import)
+            if own_name and cls is not None and cls.__qualname__ == variable.rpartition(":")[2]:
+                cls = _loaded_class(variable, prefers_import=True)
             if cls is not None and own_name and cls.__name__ != own_name:
                 # The module variable now refers to a different class than when the name was stored.
                 # That can happen with a loop variable, for example.
@@ -212,6 +240,8 @@ def _possible_names(cls: type[Any]) -> Iterator[str]:
     for module, variable, content in _all_variables(cls.__module__, sorted(sys.modules)):
         if content is cls:
             yield f"{importable_module(module)}:{variable}={cls.__name__}"
+    if cls.__module__ == second_copy_of_script():
+        yield f"{declared_name(cls)}={cls.__name__}"
 
 
 def _all_variables(home: str, modules: list[str]) -> Iterator[tuple[str, str, object]]:
@@ -223,22 +253,19 @@ def _all_variables(home: str, modules: list[str]) -> Iterator[tuple[str, str, ob
                 yield module, variable, content
 
 
-def name_of_variable(value: object) -> str | None:
-    """Return a name under which `variable_at` finds *value*, such as an alias or a sentinel."""
+def _names_of_variable(value: object) -> Iterator[str]:
+    """Yield candidate names for a value that is no class, the most stable ones first."""
     home = getattr(value, "__module__", "")
-    own_name = f"{importable_module(home)}:{getattr(value, '__name__', '')}"
-    if variable_at(own_name) is value:
-        return own_name
+    yield f"{importable_module(home)}:{getattr(value, '__name__', '')}"
     # A module is listed when its import has ended, so one that defines the value comes before those
     # that import it.
     for module, variable, content in _all_variables(home, list(sys.modules)):
         if content is value and variable.isidentifier():
-            return f"{importable_module(module)}:{variable}"
+            yield f"{importable_module(module)}:{variable}"
         if type(value) is TypeVar:
             for path, scope in _scopes_in(variable, content):
                 if _type_parameter(scope, value.__name__) is value:
-                    return f"{importable_module(module)}:{path}.{value.__name__}"
-    return None
+                    yield f"{importable_module(module)}:{path}.{value.__name__}"
 
 
 def _scopes_in(variable: str, content: object) -> list[tuple[str, object]]:
@@ -260,12 +287,11 @@ def _type_parameter(scope: Any, name: str) -> object:
     return next((each for each in declared if each.__name__ == name), None)
 
 
-def variable_at(name: str) -> object:
-    """Return the variable or type parameter with a name such as `shop:Cart.EMPTY`, or None."""
+def _variable_at(name: str, *, prefers_import: bool) -> object:
     module, _, path = name.rpartition(":")
     homes = [module or "builtins"]
     if module == importable_module("__main__"):
-        homes.insert(0, "__main__")
+        homes = [module, "__main__"] if prefers_import else ["__main__", module]
     for home in homes:
         found: object = sys.modules.get(home)
         for part in path.split("."):
@@ -293,16 +319,18 @@ def advice_to_add(entry: str) -> str:
     return f"add ActorSystem(renames={entry})"
 
 
-def class_at(dotted: str) -> type[Any] | None:
-    """Return the loaded class or `@actormethod` with a name such as `shop.orders.Cart.add`."""
+def classes_at(dotted: str) -> list[type[Any]]:
+    """List the loaded classes or `@actormethod`s with a name such as `shop.orders.Cart.add`.
+
+    There are two if the name is in a script that is also imported.
+    """
     parts = dotted.split(".")
     for length in range(len(parts) - 1, 0, -1):
-        cls: type[Any] | None = _loaded_class(
-            f"{'.'.join(parts[:length])}:{'.'.join(parts[length:])}"
-        )
-        if cls is not None:
-            return cls
-    return None
+        name = f"{'.'.join(parts[:length])}:{'.'.join(parts[length:])}"
+        copies = [_loaded_class(name), _loaded_class(name, prefers_import=True)]
+        if found := [cls for cls in dict.fromkeys(copies) if cls is not None]:
+            return found
+    return []
 
 
 def _entry_of_renames(former: str) -> str:
@@ -320,11 +348,11 @@ def _entry_of_renames(former: str) -> str:
     return f"{{{former!r}: {new}}}"
 
 
-def _loaded_class(name: str) -> Any:
+def _loaded_class(name: str, *, prefers_import: bool = False) -> Any:
     module, _, path = name.rpartition(":")
     if _PUBLIC_MODULE.fullmatch(module) and path in _exported_names(module):
         getattr(sys.modules[module], path)
-    found = variable_at(name)
+    found = _variable_at(name, prefers_import=prefers_import)
     if issubclass(type(found), type):
         return found
     return _private_class(module, path) if is_effactor_module(module) else None

@@ -31,7 +31,7 @@ from effactor._internal.standard_types import (
 )
 from effactor.actors._ref import ActorRef
 from effactor.programs._exits import Died, FailedWith, Interrupted, Succeeded
-from effactor_interpreters.storage.values.class_names import name_of_variable, variable_at
+from effactor_interpreters.storage.values.class_names import ClassNames
 from effactor_interpreters.storage.values.omitted import Omission, Omitted, OmittedError
 from effactor_interpreters.storage.values.refusal import (
     MissingClass,
@@ -240,16 +240,17 @@ def _since_python_3_15(cls: object, form: Form) -> Form:
     return dataclasses.replace(form, read=refuse) if cls is None else form
 
 
-def _name_of_sentinel(value: Any) -> str:
-    name = name_of_variable(value)
+def name_of_sentinel(value: Any, classes: ClassNames) -> str:
+    name = classes.name_of_variable(value)
     if name is None:
         where = f"the sentinel {value.__name__} is not found in {value.__module__}"
         raise RefusedPart(f"{where}; define it at top level")
     return name
 
 
-def _sentinel(name: str) -> object:
-    found = variable_at(name)
+def _read_sentinel(data: object, reader: ValueReader) -> object:
+    name = expect(reader.for_user_code.read(data), str)
+    found = reader.vocabulary.classes.variable_at(name)
     if not is_sentinel(found):
         raise MissingClass(
             f"no sentinel {name} is loaded; import its module, and keep that name there"
@@ -257,10 +258,10 @@ def _sentinel(name: str) -> object:
     return found
 
 
-SENTINEL_FORM: Final = _since_python_3_15(
-    SENTINEL, Form("sentinel", _name_of_sentinel, _from_text(_sentinel))
-)
-"""The form of each sentinel but `dataclasses.MISSING`, whose class has the form "unset"."""
+SENTINEL_FORM: Final = _since_python_3_15(SENTINEL, Form("sentinel", str, _read_sentinel))
+"""The form of each sentinel but `dataclasses.MISSING`, whose class has the form "unset". The writer
+gives it the result of `name_of_sentinel`.
+"""
 
 _FROZENDICT_FORM: Final = _since_python_3_15(
     FROZENDICT, Form("frozendict", _pairs, _from_pairs(FROZENDICT))

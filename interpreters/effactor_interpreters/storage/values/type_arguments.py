@@ -36,8 +36,6 @@ from effactor_interpreters.storage.values.class_names import (
     ClassNames,
     name_from_tag,
     name_in_tag,
-    name_of_variable,
-    variable_at,
 )
 from effactor_interpreters.storage.values.refusal import MissingClass, RefusedPart
 
@@ -99,7 +97,7 @@ class GenericTags:
                 return text
         except RefusedPart as refusal_of_part:
             refusal = refusal_of_part
-        variable = name_of_variable(hint) if _is_type(hint) else None
+        variable = self._classes.name_of_variable(hint) if _is_type(hint) else None
         if variable is not None:
             return name_in_tag(variable)
         raise refusal or _without_name(hint)
@@ -170,7 +168,7 @@ class GenericTags:
         try:
             return self._classes.find(name)
         except MissingClass:
-            found = variable_at(name)
+            found = self._classes.variable_at(name)
             if _is_type(found):
                 return found
             raise

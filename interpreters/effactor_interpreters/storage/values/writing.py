@@ -39,7 +39,13 @@ from effactor_interpreters.storage.django_databases import (
 )
 from effactor_interpreters.storage.values import models
 from effactor_interpreters.storage.values.exceptions import ExceptionWriter
-from effactor_interpreters.storage.values.forms import FORMS, SENTINEL_FORM, Form, form_of
+from effactor_interpreters.storage.values.forms import (
+    FORMS,
+    SENTINEL_FORM,
+    Form,
+    form_of,
+    name_of_sentinel,
+)
 from effactor_interpreters.storage.values.layouts import Layout, constant_defaults, layout_of
 from effactor_interpreters.storage.values.members import member_writer
 from effactor_interpreters.storage.values.objects import is_same_data, object_writer
@@ -262,8 +268,9 @@ class ValueWriter:
         return self._write_form(entries, FORMS[FROZENDICT])
 
     def _write_sentinel(self, value: object) -> object:
-        form = FORMS[type(value)] if value is NO_DEFAULT else SENTINEL_FORM
-        return self._write_form(value, form)
+        if value is NO_DEFAULT:
+            return self._write_form(value, FORMS[type(value)])
+        return self._write_form(name_of_sentinel(value, self.vocabulary.classes), SENTINEL_FORM)
 
     def _write_items(self, items: list[object]) -> list[object]:
         self._count(2 * len(items))  # each item has a character, and a comma or a bracket
@@ -358,8 +365,7 @@ class ValueWriter:
     def _key_of(self, cls: type[Any]) -> str:
         name = self.vocabulary.classes.stored_name(cls)
         if name is None:
-            where = f"{cls.__qualname__} is not found in {cls.__module__}"
-            raise RefusedPart(f"{where}; define it at top level")
+            raise RefusedPart(self.vocabulary.classes.why_unnamed(cls))
         return f"${name}"
 
 
