@@ -28,6 +28,7 @@ class RunningCall:
             `retry` inside a `KeyScope` may repeat the call.
         unrun_step: If the call has built the step of a transaction, the error for never running it.
         has_run_program: Whether the call has used `run_free`, which may have run that step.
+        caller: The fiber that waits for the call, if its function is a method of `system.runs`.
     """
 
     key: StepKey = ""
@@ -38,6 +39,7 @@ class RunningCall:
     subtasks: RetriedSubtasks | None = None
     unrun_step: str = ""
     has_run_program: bool = False
+    caller: object = None
 
 
 IN_HANDLER: Final = RunningCall()

@@ -9,17 +9,22 @@ follows these edges from its receiver; if they lead back to its sender, it fails
 Tasks and runs receive no messages, so usually nobody waits for them. But the handler of a streamed
 reply waits for its consumer to take items. An `ExternalConsumer` represents that consumer in the
 chain.
+
+A handler that waits for a run in memory has the edge of that run's ask, as if the ask were its own.
+So a run needs no place in the chain.
 """
 
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Protocol, cast
 from weakref import WeakKeyDictionary, ref
 
+from effactor._internal.quoting import quoted
 from effactor.actors._errors import Deadlock
 from effactor_interpreters.fibers.diagnosis.endless_waits import (
     AwaitedReply,
     EndlessWait,
     deadlock_of,
+    waits_of,
 )
 from effactor_interpreters.runtime.state.parts import Part
 from effactor_interpreters.runtime.state.replies import (
@@ -34,7 +39,7 @@ from effactor_interpreters.runtime.state.replies import (
     subject,
     when_settled,
 )
-from effactor_interpreters.runtime.state.runs import ProgramRun
+from effactor_interpreters.runtime.state.runs import ProgramRun, acting_as
 from effactor_interpreters.runtime.turns.current_task import current_tasks
 
 if TYPE_CHECKING:
@@ -245,6 +250,37 @@ def recheck_deadlock_soon(asker: Party, cell: Cell, reply: Reply, message: objec
             fail_with_deadlock(reply, deadlock)
 
     cell.system.loop.call_soon(check_again)
+
+
+def deadlock_through_run(asker: Cell, run_id: str, edge: WaitEdge | None) -> Deadlock | None:
+    """Return a `Deadlock` error if *edge*, the wait of a run that *asker* needs, leads back."""
+    if edge is None or asker.has_timeout or asker.system.world.is_reply_in_transit(edge):
+        return None
+    target = edge.worker or edge.target
+    with acting_as(asker):  # a router must know which of its handlers closes the cycle
+        deadlock = find_cycle(asker, target, edge.message)
+    if deadlock is None or _awaits_cancellation(asker):
+        return None
+    if is_stop_about_to_break_chain(asker, target):
+        return None
+    if cycle_includes_stream(asker, target):
+        recheck_deadlock_soon(asker, target, cast("Reply", edge), edge.message)
+        return None
+    first, *rest = waits_of(deadlock)
+    first = first._replace(branch=f"through the run {quoted(run_id)}")
+    return deadlock_of([first, *rest], full=deadlock.full)
+
+
+def break_cycle_through_run(asker: Cell, run_id: str) -> None:
+    """Fail the ask of the run that *asker* waits for, if that ask has closed a cycle."""
+    edge = asker.edge()
+    if not isinstance(edge, FiberWait):
+        return
+    deadlock = deadlock_through_run(asker, run_id, edge)
+    if deadlock is None:
+        return
+    if not asker.system.world.breaks_deadlock_later(asker, edge.worker or edge.target, deadlock):
+        fail_with_deadlock(edge, deadlock)
 
 
 def external_consumer(system: System, run: ProgramRun | None = None) -> ExternalConsumer | None:

@@ -41,6 +41,7 @@ from effactor_interpreters.fibers.timer_handle import TimerHandle
 from effactor_interpreters.fibers.timer_labels import TimeoutLabel
 from effactor_interpreters.runtime.handling.task_outcomes import ReturnedError, returning_errors
 from effactor_interpreters.runtime.state.owning_systems import call_within
+from effactor_interpreters.runtime.state.replies import WaitEdge
 from effactor_interpreters.runtime.state.runs import ProgramRun, Sender
 
 if TYPE_CHECKING:
@@ -62,6 +63,7 @@ class TaskCall:
     _call: RunningCall | None
     is_ending: bool = False  # whether we have cancelled the task
     _log_timer: TimerHandle | None = None
+    edge: Callable[[], WaitEdge | None] | None = None  # set if the task only waits for a run
 
     def _cancel_wait(self) -> bool:
         """Cancel the task. The fiber resumes when the task has ended."""

@@ -98,6 +98,7 @@ class ProgramRun(OwnerInSystem):
     Attributes:
         id: The id of a run of `system.runs` or `free_start`; None for a call of `run_free`.
         is_serving: Whether a fiber that becomes ready now may get its turn on this stack.
+        after_turn: A check for deadlocks, for each handler that waits for the run.
     """
 
     __slots__ = (
@@ -106,6 +107,7 @@ class ProgramRun(OwnerInSystem):
         "_ready",
         "_timeouts",
         "_variables",
+        "after_turn",
         "fiber",
         "id",
         "is_serving",
@@ -117,6 +119,7 @@ class ProgramRun(OwnerInSystem):
         self.system: System = system
         self.program: Program[Any, Any, Any] = program
         self.id: str | None = None
+        self.after_turn: tuple[Callable[[], None], ...] = ()
         self.fiber: Fiber[Sender] = system.new_fiber(system.table, self)
         self._path: str | None = None
         # The caller's context, copied when the root fiber first waits.
@@ -199,6 +202,8 @@ class ProgramRun(OwnerInSystem):
         finally:
             self.stop_serving()
             system.running = previous
+        for check in self.after_turn:
+            check()
 
     @override
     def wake(self, fiber: Fiber) -> None:

@@ -7,6 +7,8 @@ Invariants:
   generated id, so that a fan-out cannot make it forget an order.
 * A signal that `signal` has accepted is received by the run that it names, or is a dead letter, or
   has the wrong type. Then it is logged, and its key is free again.
+* If a handler waits for a run that asks the handler's actor, the later of the two waits fails with
+  `Deadlock`.
 * A failure reaches somebody who waits for it, or the log.
 * A run inherits the application's context variables, and none of effactor's. So it is no part of
   the step or the handler that has started it.
@@ -15,14 +17,15 @@ A child run is a fiber of its parent's `ProgramRun`, so that interrupts, reports
 treat it like any other branch. Under plain `run_free`, a child has no id of its own.
 """
 
-from asyncio import Future
 from collections import deque
-from collections.abc import Sequence
+from collections.abc import Callable, Generator, Sequence
 from functools import partial
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, Final, final, override
+from typing import TYPE_CHECKING, Any, Final, cast, final, override
 
+from effactor._internal.context_managers import contextmanager
 from effactor._internal.quoting import quoted
+from effactor._steps.running_calls import current_call
 from effactor.actors._errors import ActorStopped, MailboxFull
 from effactor.programs._again import Again, in_rounds
 from effactor.programs._errors import RunCancelled
@@ -49,11 +52,19 @@ from effactor_interpreters.fibers.frames import innermost_waits
 from effactor_interpreters.fibers.in_place import in_place
 from effactor_interpreters.fibers.scopes import AmongHandlers
 from effactor_interpreters.fibers.synchronous import error_of
+from effactor_interpreters.runtime.asking.deadlocks import (
+    break_cycle_through_run,
+    deadlock_through_run,
+)
+from effactor_interpreters.runtime.handling.task_calls import TaskCall
 from effactor_interpreters.runtime.lifecycle.finishing_runs import FinishingRuns
+from effactor_interpreters.runtime.state import replies
+from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.chosen_ids import InternalId
 from effactor_interpreters.runtime.state.dead_letters import UNREAD
 from effactor_interpreters.runtime.state.held_sends import held_sends
 from effactor_interpreters.runtime.state.parts import Part
+from effactor_interpreters.runtime.state.replies import Reply, Wait, WaitEdge
 from effactor_interpreters.runtime.state.runs import (
     ProgramRun,
     Sender,
@@ -89,17 +100,12 @@ class _Run:
         self.fiber: Fiber[Sender] | None = fiber
         self.outcome: Exit[Any, Any] | None = None
         self.signals: Final = RunSignals(run_id)
-        self.waiters: dict[Future[None], None] = {}
+        self.waiters: dict[Reply, None] = {}
         self._traceback: TracebackType | None = None
 
     async def result(self, system: System) -> Any:
         if self.outcome is None:
-            waiter: Future[None] = system.loop.create_future()
-            self.waiters[waiter] = None
-            try:
-                await waiter
-            finally:
-                del self.waiters[waiter]
+            await self._wait(system)
         assert self.outcome is not None
         if isinstance(self.outcome, Interrupted):
             raise RunCancelled(self.id)
@@ -110,6 +116,78 @@ class _Run:
             self._traceback = self._traceback or error.__traceback__
             BaseException.with_traceback(error, self._traceback)  # *error* may be frozen
             raise
+
+    async def _wait(self, system: System) -> None:
+        cell = system.current_cell()
+        waiter = system.loop.create_future() if cell is None else _WaitForRun(self)
+        self.waiters[waiter] = None
+        try:
+            with self._detecting_deadlocks(cell or self._actor_behind_call()):
+                await replies.outcome(waiter)
+        finally:
+            del self.waiters[waiter]
+
+    def _actor_behind_call(self) -> Cell | None:
+        """Return the actor whose program waits in `free_call(runs.result, ...)`, or in `run`."""
+        call = current_call.get()
+        fiber = cast("Fiber[Sender] | None", None if call is None else call.caller)
+        if fiber is None or not isinstance(fiber.owner, Cell) or fiber.parent is not None:
+            return None
+        pending = fiber.pending
+        if not isinstance(pending, TaskCall) or pending._call is not call:
+            return None
+        pending.edge = self.edge
+        return fiber.owner
+
+    @contextmanager
+    def _detecting_deadlocks(self, asker: Cell | None) -> Generator[None]:
+        """Look for a cycle through the waiting actor now, and after each turn of the run."""
+        owner = None if self.fiber is None else self.fiber.owner
+        if asker is None or not isinstance(owner, ProgramRun):
+            yield
+            return
+        check = partial(break_cycle_through_run, asker, self.id)
+        owner.after_turn += (check,)
+        try:
+            deadlock = deadlock_through_run(asker, self.id, self.edge())
+            if deadlock is not None:
+                raise deadlock
+            yield
+        finally:
+            owner.after_turn = tuple(each for each in owner.after_turn if each is not check)
+            asker.system.settled_ask_count += 1  # the cached ends of chains are out of date
+
+    def edge(self) -> WaitEdge | None:
+        """Return the ask without whose reply the run cannot end, if there is one."""
+        fiber = self.fiber
+        if fiber is None:
+            return None
+        # A timeout or a race in a parent could end a child run.
+        while fiber.parent is not None:
+            wait = fiber.parent.pending
+            if not isinstance(wait, _ChildWait) or wait.child is not fiber:
+                return None
+            fiber = fiber.parent
+        pending = fiber.pending
+        while isinstance(pending, _ChildWait):
+            pending = pending.child.pending
+        get_edge: Callable[[], WaitEdge | None] | None = getattr(pending, "edge", None)
+        return None if get_edge is None else get_edge()
+
+
+@final
+class _WaitForRun(Wait):
+    """A handler's wait for the end of a run."""
+
+    __slots__ = ("_run",)
+
+    def __init__(self, run: _Run) -> None:
+        super().__init__(None, f"the run {quoted(run.id)}")
+        self._run = run
+
+    @override
+    def edge(self) -> WaitEdge | None:
+        return None if self.finished else self._run.edge()
 
 
 def table_of_runs(system: System) -> RunTable:
@@ -353,11 +431,11 @@ def run_child(operation: RunChild[Any, Any], fiber: Fiber[Sender]) -> object:
 class _ChildWait:
     """A fiber's wait for its child run. *run* is None if the child has no id."""
 
-    __slots__ = ("_child", "_fiber", "_run")
+    __slots__ = ("_fiber", "_run", "child")
 
     def __init__(self, fiber: Fiber[Sender], child: Fiber[Sender], run: _Run | None) -> None:
         self._fiber = fiber
-        self._child = child
+        self.child = child
         self._run = run
         child.on_end = self._on_child_ended
 
@@ -374,7 +452,7 @@ class _ChildWait:
         return False  # the fiber must wait for the child's cleanup
 
     def branches(self) -> Sequence[Fiber]:
-        return (self._child,)
+        return (self.child,)
 
     def describe(self) -> str:
         waits = innermost_waits(self.branches(), 1)
