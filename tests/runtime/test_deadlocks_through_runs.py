@@ -6,6 +6,8 @@ from dataclasses import dataclass
 from typing import Any
 
 import pytest
+from effort import SEED, scaled
+from worlds import World
 
 from effactor import (
     Actor,
@@ -28,6 +30,7 @@ from effactor import (
     race,
 )
 from effactor.errors import AskTimeout, Deadlock, RunCancelled, Timeout
+from effactor.interpreters import explore
 from effactor.programs import Again
 
 DESK: ActorRef[Any] = ActorRef.at("/desk")
@@ -158,10 +161,60 @@ async def test_a_wait_that_can_end_otherwise_is_no_deadlock(system: ActorSystem)
 
 
 @pytest.mark.parametrize("wait", [with_timeout, for_child_with_timeout])
-async def test_a_timeout_around_the_wait_ends_it(system: ActorSystem, wait: Any) -> None:
-    desk = await system.spawn(Desk, "desk")
-    assert await desk.ask(Book(wait)) is None
-    await system.runs.result("b")
+def test_a_timeout_around_the_wait_ends_it(
+    world: World, wait: Any, request: pytest.FixtureRequest
+) -> None:
+    if world.name == "tasks" and wait is with_timeout:
+        reason = "a real task does not tell whether a timeout watches over it"
+        request.applymarker(pytest.mark.xfail(reason=reason, strict=True))
+
+    async def body(system: ActorSystem) -> object:
+        desk = await system.spawn(Desk, "desk")
+        answer = await desk.ask(Book(wait))
+        await system.runs.result("b")
+        return answer
+
+    assert world.run(body) is None
+
+
+class BlockingDesk(Actor, dispatcher="thread"):
+    @actormethod
+    def price(self) -> int:
+        return 3
+
+    @handler
+    def book(self, message: Book) -> Any:
+        system = self.context.system
+        return system.block_on(message.wait(system.runs))
+
+
+def test_a_handler_in_a_thread_gets_deadlock() -> None:
+    async def main() -> None:
+        async with ActorSystem() as system:
+            desk = await system.spawn(BlockingDesk, "desk")
+            with pytest.raises(Deadlock, match="through the run 'b'"):
+                await desk.ask(running(free_ask(DESK, BlockingDesk.price())), timeout=20)
+
+    asyncio.run(main())
+
+
+@pytest.mark.search
+def test_a_cycle_through_a_run_is_broken_in_each_order() -> None:
+    async def wait_soon(runs: Runs) -> Any:
+        await runs.start(free_ask(ActorRef.at("/clerk"), Clerk.price()), id="b")
+        await asyncio.sleep(0)
+        return await runs.result("b")
+
+    async def scenario() -> None:
+        async with ActorSystem() as system:
+            desk = await system.spawn(Desk, "desk")
+            await system.spawn(Clerk, "clerk")
+            (answer,) = await asyncio.gather(desk.ask(Book(wait_soon)), return_exceptions=True)
+            assert answer == -1 or isinstance(answer, Deadlock)
+            await asyncio.gather(system.runs.result("b"), return_exceptions=True)
+
+    verdict = explore(scenario, scaled(40), seed=SEED)
+    assert verdict.ok, verdict
 
 
 async def test_a_run_may_ask_an_actor_that_has_stopped_waiting(system: ActorSystem) -> None:

@@ -21,9 +21,14 @@ class Runs(Protocol):
     These further rules hold for the runs in memory:
 
     - `start` compares the workflows and arguments of two calls also inside a `handle`. It compares
-      any other programs with `==`.
-    - A system remembers the latest 10,000 ended runs, with their results. For an older id, `result`
-      raises `LookupError`, and `start` runs the workflow again.
+      any other programs with `==`, and also the parts of arguments that cannot be stored. An `==`
+      that raises means "different". Of an object without `__eq__` in `provide`, only the class
+      counts.
+    - A system remembers the latest 10,000 ended runs with a chosen id, and as many for which
+      `free_start` has made the id. For an older id, `result` raises `LookupError`, and `start` runs
+      the workflow again.
+    - An ended run keeps its result or its error. It holds an argument without `__eq__`, such as a
+      session, only weakly, if the argument's class allows that.
     - A run keeps 10,000 unread signals. Beyond that, `signal` raises `MailboxFull`. A signal that
       is unread when its run ends is a dead letter.
     - A run remembers the keys of its latest 10,000 signals. A repetition of an older signal counts
@@ -73,8 +78,8 @@ class Runs(Protocol):
             name: The name that the workflow passes to `free_wait_for_signal`.
             value: What `free_wait_for_signal` returns.
             key: An idempotency key. A second signal to this id with the same key and name succeeds
-                and does nothing, even after the run has ended. A run in memory remembers its latest
-                10,000 keys.
+                and does nothing, even after the run has ended. A signal that a wait sets aside for
+                its type frees its key. A run in memory remembers its latest 10,000 keys.
 
         Raises:
             LookupError: If there is no run with this id, or the run has ended.
@@ -109,6 +114,7 @@ class Runs(Protocol):
 
         Raises:
             RunCancelled: If the run was cancelled, or a shutdown has interrupted it in memory.
+            Deadlock: In memory, if a handler calls this, and the run waits for the handler's actor.
             LookupError: If there is no run with this id.
         """
         ...
