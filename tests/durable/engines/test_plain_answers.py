@@ -4,6 +4,7 @@ import asyncio
 import traceback
 from dataclasses import dataclass
 from typing import Any, Final
+from unittest.mock import patch
 
 import pytest
 from durable.engines.keyed_provider import act, on_each_engine, provider, reset, step, stuck
@@ -92,6 +93,27 @@ async def test_only_resume_calls_the_handler_again(engine: Engine) -> None:
         await durable.resume(engine.id)
         assert await ticking(durable.result(engine.id)) == "arrive"
     assert provider.calls == ["plain ada", "plain ada", "ada", "arrive"]
+
+
+@on_engines("temporal")
+async def test_a_caller_that_waits_for_a_resumed_run_calls_no_handler(engine: Engine) -> None:
+    from effactor_interpreters.durable.temporal import engine as temporal
+
+    async with engine.process(ride, handlers=plain) as durable:
+        await durable.start(ride("ada"), id=engine.id)
+        await stuck(durable, engine.id)
+    async with engine.outsider(ride) as outsider:
+        await outsider.resume(engine.id)
+        assert isinstance(outsider._engine, temporal.TemporalEngine)
+        resumed = await temporal._checked_state(await outsider._engine._checked_reader(engine.id))
+    async with engine.process(ride, handlers=plain) as durable:
+        await error_of(durable, engine.id)
+        assert isinstance(durable._engine, temporal.TemporalEngine)
+        reader = await durable._engine._checked_reader(engine.id)
+        # This is what `result` reads if it is quicker than the worker.
+        with patch.object(temporal, "_checked_state", return_value=resumed):
+            assert not await durable._engine._stays_stuck(reader)
+    assert provider.calls == ["plain ada"] * 2
 
 
 @program

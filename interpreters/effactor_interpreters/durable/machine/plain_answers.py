@@ -27,9 +27,8 @@ from types import CoroutineType
 from typing import Any, Final, Protocol, final
 
 from effactor._internal.quoting import class_of
-from effactor.programs._effects import Perform, Table
+from effactor.programs._effects import Table, perform
 from effactor.programs._errors import RunStuck
-from effactor.programs._operation import Operation
 from effactor.programs._program import AnyProgram, Handle, Program
 from effactor.programs._services import Provided
 from effactor_interpreters.durable.machine.journal_comparison import ReactionRecorder
@@ -102,8 +101,7 @@ class HandlerGuard:
             raise self._refusal(call, name)
 
         answer = handler(effect)
-        # The fiber has its own error for a coroutine, which has not acted yet.
-        if isinstance(answer, Program) or type(answer) is CoroutineType:
+        if not _is_plain(answer):
             return answer
         if self._is_check:
             reason = f"{_cause(name)}; {RETURN_A_PROGRAM}; the check has replayed no further run"
@@ -124,6 +122,11 @@ class HandlerGuard:
         return self._refusals[call]
 
 
+def _is_plain(answer: object) -> bool:
+    # The fiber has its own error for a coroutine, which has not acted yet.
+    return not isinstance(answer, Program | CoroutineType)
+
+
 def _cause(name: str) -> str:
     return (
         f"its handler of {name} has returned no program, and each replay would call that "
@@ -131,6 +134,7 @@ def _cause(name: str) -> str:
     )
 
 
-def _unanswered(effect: object) -> object:
+def _unanswered(effect: Any) -> AnyProgram:
     """Return a program that passes *effect* on to the machine, which has stopped answering."""
-    return effect if isinstance(effect, Operation) else Perform(effect)
+    request: AnyProgram = perform(effect)
+    return request
