@@ -1,7 +1,7 @@
 """Read the time and the key of an event, for windows and joins."""
 
 from collections.abc import Callable, Mapping
-from datetime import UTC, datetime, timedelta
+from datetime import UTC, datetime, timedelta, timezone
 from functools import partial
 from typing import (
     Any,
@@ -47,9 +47,13 @@ def _field(name: str, item: object) -> object:
 
 
 def as_datetime(where: str, value: object) -> datetime:
-    """Convert an event time, an aware `datetime` or seconds since 1970, to a `datetime`."""
-    if isinstance(value, datetime) and value.tzinfo is not None:
-        return value
+    """Convert an event time, an aware `datetime` or seconds since 1970, to a `datetime`.
+
+    The result has a fixed offset. Python compares and subtracts two times of one `ZoneInfo` by
+    their wall clocks, which is wrong by an hour when the clocks change.
+    """
+    if isinstance(value, datetime) and (offset := value.utcoffset()) is not None:
+        return value if type(value.tzinfo) is timezone else value.replace(tzinfo=timezone(offset))
     if isinstance(value, int | float) and not isinstance(value, bool):
         try:
             return EPOCH + timedelta(seconds=value)

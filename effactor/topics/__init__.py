@@ -14,6 +14,7 @@
 # * `_renames`: the entries of `renames=`, and how they change the fields of an object
 # * `_json`: the JSON of each type, and the declared types of signals
 # * `_details`: compares a message with its decoded copy, and keeps what its JSON does not show
+# * `_zones`: that detail of a `datetime` or a `time`, which is its zone and its fold
 # * `_reasons`: the text that says which part of a message cannot be encoded, or would change
 # * `_errors`: `Unencodable` and `Undecodable`
 

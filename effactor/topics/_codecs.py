@@ -345,7 +345,7 @@ class Codec:
         return self._encode_as(names[-1], message, max_bytes)
 
     def _encode_as(self, name: str, message: object, max_bytes: int | None) -> Encoded:
-        data, details, _ = self._round_trip(name, message, self._comparison, max_bytes)
+        data, details, _ = self._round_trip(name, message, max_bytes)
         return encoded_from(name, data, details) if details else Encoded(name, data)
 
     def _writes_as(self, name: str, message: object, data: bytes) -> bool:
@@ -362,7 +362,6 @@ class Codec:
         self,
         name: str,
         message: object,
-        comparison: Comparison,
         max_bytes: int | None = None,
         decoded: Mapping[bytes, object] | None = None,
     ) -> tuple[bytes, bytes, Any]:
@@ -403,7 +402,7 @@ class Codec:
                     data = write(message)
                 copy = decoded[data] if decoded and data in decoded else read(data)
                 try:
-                    details = comparison.details_of(message, copy)
+                    details = self._comparison.details_of(message, copy)
                     return data, written(details) if details else b"", copy
                 except Changed as change:
                     reason = explain_change(message, copy, change)
@@ -480,7 +479,7 @@ class Codec:
 
     @cached_property
     def _comparison(self) -> Comparison:
-        return Comparison(self._conversions, checks_attributes=True)
+        return Comparison(self._conversions)
 
     @cached_property
     def _classes(self) -> dict[str, Any]:

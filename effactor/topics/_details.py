@@ -15,11 +15,12 @@ has decoded. They are JSON too, in a tree that follows the message, for the part
     a set           {"'item'": DETAIL}, by the canonical text of the decoded item
     a dict          {"keys": {...}, "values": {...}, "order": [...]}, by that text of the key
     a number        "float>int": it is decoded as a float, and was an int
-    a time          "fold"
+    a time          "zone:Europe/Berlin", or "fold": see `_zones`
 
 Invariants:
 
-* A detail changes no value by `==`, and chooses no class but `int` and `bool`.
+* A detail changes no instant, and no other value by `==`. It chooses no class but `int`, `bool` and
+  a time zone.
 * A detail that does not fit is ignored, because the receiver may have another version of the class.
 * A message without details is read as it was decoded. That holds for those of other programs.
 
@@ -47,6 +48,7 @@ from effactor._internal.attributes import (
     attribute_in_source,
     attributes_in_state,
     has_own_method,
+    members_of,
     slots_of,
     undeclared_attributes,
 )
@@ -55,6 +57,7 @@ from effactor._internal.quoting import class_of
 from effactor._internal.standard_types import UNWRAP
 from effactor._internal.subclasses import BASES, as_builtin_value, builtin_base
 from effactor.topics._renames import Renames
+from effactor.topics._zones import detail_of_time, restored_time
 
 Detail: TypeAlias = Any  # noqa: UP040
 """The details of one part of a message, as JSON data. It is false if the part needs none."""
@@ -68,7 +71,6 @@ _SET: Final = "$set"
 _EXTRA: Final = "$extra"
 _ARGS: Final = "$args"
 _DEFAULT: Final = "default"
-_FOLD: Final = "fold"
 _SET_AGAIN: Final = (
     "if __post_init__ sets it, use a default_factory or a classmethod, "
     "because the receiver calls __post_init__ again"
@@ -81,6 +83,7 @@ _NUMBERS: Final[dict[str, type[int]]] = {
 }
 _SEQUENCES: Final[tuple[Any, ...]] = (list, tuple, deque)
 _SETS: Final[tuple[Any, ...]] = (set, frozenset)
+_TIMES: Final = (datetime, time)
 # For two values of one of these classes, `==` says enough.
 _PLAIN: Final = frozenset({str, int, float, bool, NoneType, bytes, date, timedelta})
 
@@ -127,12 +130,10 @@ class Comparison:
 
     Args:
         registered: The classes whose own functions decide what is kept of them.
-        checks_attributes: Whether to refuse an attribute that is no field, and would be lost.
     """
 
-    def __init__(self, registered: Container[type[Any]], *, checks_attributes: bool) -> None:
+    def __init__(self, registered: Container[type[Any]]) -> None:
         self._registered = registered
-        self._checks_attributes = checks_attributes
         self._functions = _FunctionsByClass(self._function_for)
 
     def details_of(self, sent: object, arrived: object) -> Detail:
@@ -161,11 +162,11 @@ class Comparison:
             return self._sets
         if issubclass(cls, Mapping):
             return self._mappings
-        if issubclass(cls, datetime | time):
+        if issubclass(cls, _TIMES):
             return _times
         if cls in UNWRAP:
             return lambda sent, arrived: self.details_of(UNWRAP[cls](sent), UNWRAP[cls](arrived))
-        if self._checks_attributes and cls not in BASES and builtin_base(cls):
+        if cls not in BASES and builtin_base(cls):
             return _whole_with_attributes
         return _whole
 
@@ -173,13 +174,13 @@ class Comparison:
         """Return the statement that checks the attributes of *cls* that are not fields."""
         names = {field.name for field in declared_fields(cls) or ()}
         slots = slots_of(cls).keys() - NOT_STATE
-        if not self._checks_attributes or issubclass(cls, BaseException):
+        if issubclass(cls, BaseException):
             return ""
         if slots - names:
             return "check_attributes(sent, arrived)"
         if cls.__dictoffset__:
-            count = 0 if issubclass(cls, tuple) else len(names - slots)
-            return f"if len(sent.__dict__) != {count}: check_attributes(sent, arrived)"
+            # Counting would not do: a field with `init=False` may be missing from the `__dict__`.
+            return "if not FIELDS.issuperset(sent.__dict__): check_variables(sent, arrived)"
         return ""
 
     def _for_fields(self, cls: Any, access: Callable[[str, str], str], last: str = "") -> Compare:
@@ -200,7 +201,9 @@ class Comparison:
             "functions": self._functions,
             "across_classes": _across_classes,
             "in_field": partial(_in_field, defaults, has_hook=hasattr(cls, "__post_init__")),
+            "FIELDS": frozenset(defaults),
             "check_attributes": _check_attributes,
+            "check_variables": _check_of_variables(cls),
         }
         source = _COMPARE.format(fields=fields, last=last)
         exec(source, names)  # noqa: S102 - only the names of declared fields go into the source
@@ -210,6 +213,8 @@ class Comparison:
     def _for_model(self, cls: Any) -> Compare:
         # We read the fields from `__dict__`, because a deprecated field warns as an attribute.
         compare_fields = self._for_fields(cls, _item)
+        count = len(declared_fields(cls) or ())
+        check_variables = _check_of_variables(cls)
 
         def compare(sent: Any, arrived: Any) -> Detail:
             details: dict[str, Detail] = compare_fields(sent.__dict__, arrived.__dict__) or {}
@@ -223,7 +228,10 @@ class Comparison:
                 extra := self._mappings(sent.__pydantic_extra__, arrived.__pydantic_extra__ or {})
             ):
                 details[_EXTRA] = extra
-            if sent.__pydantic_private__ and self._checks_attributes:
+            if len(sent.__dict__) != count:  # pydantic lets us set `_note` without declaring it
+                check_variables(sent, arrived)
+            private = sent.__pydantic_private__
+            if private and not _is_equal(private, arrived.__pydantic_private__):
                 _check_kept(_private_state(sent), _private_state(arrived))
             return details
 
@@ -399,10 +407,31 @@ def _members(sent: Enum, arrived: Enum) -> None:
 def _times(sent: Any, arrived: Any) -> Detail:
     # `==` ignores the offset. In the hour that repeats when daylight saving time ends, it is also
     # false between different zones, even for the same instant.
-    is_same = sent.tzinfo is arrived.tzinfo and sent == arrived
+    is_same = sent == arrived and (
+        sent.tzinfo is arrived.tzinfo or sent.utcoffset() == arrived.utcoffset()
+    )
     if not is_same and sent.isoformat() != arrived.isoformat():
         raise Changed
-    return _FOLD if sent.fold != arrived.fold else None
+    detail = detail_of_time(sent, arrived)
+    if detail is None:
+        raise Changed("its zone has no key that ZoneInfo(key) finds, so use such a zone, or UTC")
+    return detail
+
+
+def _check_of_variables(cls: Any) -> Compare:
+    """Return `_check_attributes` for *cls*, which it skips if the `__dict__` shows no loss."""
+    skipped = {field.name for field in declared_fields(cls) or ()}
+    skipped.update(name for name, member in members_of(cls).items() if _is_cached_property(member))
+
+    def check(sent: object, arrived: object) -> None:
+        made_again = arrived.__dict__
+        for name, content in sent.__dict__.items():
+            if name in skipped or (name in made_again and _is_equal(content, made_again[name])):
+                continue
+            _check_attributes(sent, arrived)
+            return
+
+    return check
 
 
 def _check_attributes(sent: object, arrived: object) -> None:
@@ -444,11 +473,37 @@ def _private_state(model: Any) -> Mapping[str, object]:
 
 def _check_kept(attributes: Mapping[str, object], arrived: Mapping[str, object]) -> None:
     for name, content in attributes.items():
-        if name not in arrived or not _has_same_content(content, arrived[name]):
+        if name not in arrived or not _has_same_state(content, arrived[name]):
             raise Changed(
                 f"its attribute {name!r} is not sent, so make that a field or a cached_property, "
                 "or leave it out in __getstate__"
             )
+
+
+def _has_same_state(sent: object, arrived: object) -> bool:
+    """Compare two attributes. Look inside an object that has no `==`, such as a user's helper."""
+    pending: list[tuple[Any, Any]] = [(sent, arrived)]
+    seen: dict[int, object] = {}  # it keeps each object alive, so that Python cannot reuse the id
+    while pending:
+        one, other = pending.pop()
+        if id(one) in seen or _is_equal(one, other):
+            continue
+        seen[id(one)] = one
+        parts = _parts_of(one)
+        other_parts = _parts_of(other)
+        if _text_of(one) != _text_of(other) or parts.keys() != other_parts.keys():
+            return False
+        pending += [(part, other_parts[name]) for name, part in parts.items()]
+    return True
+
+
+def _parts_of(value: Any) -> Mapping[Any, object]:
+    cls = class_of(value)
+    if issubclass(cls, dict):
+        return {_text_of(key): item for key, item in value.items()}
+    if issubclass(cls, _SEQUENCES):
+        return dict(enumerate(value))
+    return undeclared_attributes(value, (), slots_of(cls))
 
 
 def _in_order_of(sent: Collection[object], arrived: Collection[object]) -> list[object]:
@@ -560,8 +615,8 @@ def _is_only_unset(detail: Detail, renames: Renames) -> bool:
 
 
 def _restored_scalar(value: Any, detail: str) -> Any:
-    if detail == _FOLD and isinstance(value, datetime | time):
-        return value.replace(fold=1)
+    if isinstance(value, _TIMES):
+        return restored_time(value, detail)
     if detail in _NUMBERS and detail.startswith(f"{type(value).__name__}>"):
         # Python would compute for hours to convert `Decimal("1e999999999")`.
         is_whole = type(value) is not Decimal or value.as_tuple().exponent == 0

@@ -214,9 +214,6 @@ class Cart(Record):
 class Basket:
     items: int = 0
 
-    def __post_init__(self) -> None:
-        self._derived = self.items * 2
-
     @cached_property
     def cached(self) -> int:
         return self.items
@@ -239,10 +236,12 @@ async def test_an_attribute_that_is_no_field_fails_its_event(world: World, assig
 
     async with app:
         for _ in ("a default", "a stored value"):
-            with pytest.raises(RuntimeError, match="Basket has no field 'itmes'"):
+            with pytest.raises(RuntimeError, match="its attribute 'itmes'"):
                 await sets.ask("itmes")
+            with pytest.raises(RuntimeError, match="its attribute '_private'"):
+                await sets.ask("_private")
             await sets.ask("items")
-        assert await sets.ask("_private") == 5
+        assert await sets.ask("items") == 5
 
 
 def test_an_attribute_that_fails_one_attempt_does_not_fail_the_next() -> None:

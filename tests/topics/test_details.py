@@ -422,6 +422,40 @@ def test_the_cached_property_of_django_is_a_cache_too() -> None:
     assert vars(arrived(basket)) == {}
 
 
+def test_an_attribute_that_a_model_does_not_declare_is_refused() -> None:
+    profile = Profile()
+    setattr(profile, "_note", "paid")  # noqa: B010 - type checkers refuse the assignment
+    assert "its attribute '_note' is not sent" in refusal(profile)
+
+
+def test_an_attribute_is_refused_although_only_the_class_has_a_field() -> None:
+    @dataclass
+    class Ticket:
+        uses: int = field(default=0, init=False)
+
+    ticket = Ticket()
+    vars(ticket)["_note"] = "paid"
+    assert "its attribute '_note' is not sent" in refusal(ticket)
+
+
+class Seen:
+    def __init__(self, owner: object) -> None:
+        self.owner = owner
+        self.ids: set[str] = set()
+
+
+def test_an_attribute_without_equality_is_compared_by_what_it_holds() -> None:
+    @dataclass(eq=False)
+    class Ledger:
+        def __post_init__(self) -> None:
+            self.seen = {"payments": [Seen(self)]}
+
+    ledger = Ledger()
+    assert arrived(ledger).seen["payments"][0].ids == set()
+    ledger.seen["payments"][0].ids.add("p-1")
+    assert "its attribute 'seen' is not sent" in refusal(ledger)
+
+
 def test_a_private_attribute_of_a_model_is_refused_only_if_it_would_be_lost() -> None:
     class Session(pydantic.BaseModel):
         _state: str = ""

@@ -7,7 +7,7 @@
   per key
 * `stores`: one partition of a table in memory, with its metadata; the definition of a table
 * `values`: the values of a table as JSON, and which values are refused
-* `lost_attributes`: finds the public attributes of a dataclass that are not fields
+* `class_attributes`: finds a field of a dataclass whose annotation was forgotten
 * `assignment`: after a rebalance, decides which partitions are kept, dropped, or restored before an
   event
 * `restores`: reads a changelog into stores, and logs the progress

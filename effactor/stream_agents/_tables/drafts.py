@@ -17,7 +17,7 @@ from dataclasses import dataclass
 from typing import Any, Final, NamedTuple, final
 
 from effactor.stream_agents._tables.stores import Entries, TableStore
-from effactor.stream_agents._tables.values import SCALARS, ValueCodec, attributes_of, may_be_mutable
+from effactor.stream_agents._tables.values import SCALARS, ValueCodec, may_be_mutable
 from effactor.topics._errors import Undecodable, Unencodable
 
 NO_VALUE: Final[Any] = object()
@@ -31,19 +31,17 @@ class _TrackedValue:
     Attributes:
         json: The value's original JSON. None if it could not be encoded, which can happen with a
             default value that the agent has yet to fill in.
-        attributes: The value's original attribute names.
         copy: A deep copy of the original value, kept only if `json` is None.
     """
 
     value: Any
     json: bytes | None
-    attributes: tuple[str, ...]
     copy: Any = None
 
     def differs_from(self, json: bytes | None, codec: ValueCodec) -> bool:
         """Return whether the value was modified. *json* is its current encoding."""
         if json is None or self.json is None:
-            return json != self.json or bool(self.value != self.copy)
+            return json != self.json or codec.differs_from_copy(self.value, self.copy)
         return json != self.json and not codec.is_unchanged(self.value, self.json, json)
 
 
@@ -96,8 +94,6 @@ class Draft:
         self._tracked: dict[str, _TrackedValue] = {}
         # The missing keys for which the event has received a mutable default value.
         self._tracked_defaults: dict[str, None] = {}
-        # Values that the event has read and then assigned back to the same key.
-        self._reassigned: list[_TrackedValue] = []
         self._copies: list[_Copies] = []
         # Keys whose stored values were decoded without losing any field, and are therefore safe to
         # overwrite.
@@ -111,7 +107,6 @@ class Draft:
         self.keys_to_pop = ()
         if self._assigned:
             self._assigned.clear()
-            self._reassigned.clear()
             self._growth = 0
         if self._tracked:
             self._tracked.clear()
@@ -154,15 +149,16 @@ class Draft:
         store = self.store
         json = store.json_of(data)
         value = store.spares.take(key, json) if key in store.spares.by_key else None
-        if value is None:
+        is_spare = value is not None
+        if not is_spare:
             value = self.decode(json)
         if type(value) in SCALARS:
             self._read_whole.add(key)
         elif may_be_mutable(value):
             # A decoded value can have other JSON than it came from, for example if a `float` field
             # was stored as `1`. Merely reading such a value must not count as a change.
-            if store.table.values.writes_as(value, json):
-                tracked = _TrackedValue(value, json, attributes_of(value))
+            if store.table.values.writes_as(value, json, is_spare=is_spare):
+                tracked = _TrackedValue(value, json)
             else:
                 tracked = self._track(value)
             self._tracked[key] = tracked
@@ -209,9 +205,7 @@ class Draft:
 
     def _track(self, value: Any) -> _TrackedValue:
         json = self._json_of(value)
-        return _TrackedValue(
-            value, json, attributes_of(value), deepcopy(value) if json is None else None
-        )
+        return _TrackedValue(value, json, deepcopy(value) if json is None else None)
 
     def _is_changed(self, tracked: _TrackedValue) -> bool:
         return tracked.differs_from(self._json_of(tracked.value), self.store.table.values)
@@ -242,9 +236,7 @@ class Draft:
         self._growth += (value is not NO_VALUE) - had_value
         self._assigned[key] = value
         if key in self._tracked:
-            tracked = self._tracked.pop(key)
-            if tracked.value is value:
-                self._reassigned.append(tracked)
+            del self._tracked[key]
             self._tracked_defaults.pop(key, None)
 
     def size(self) -> int:
@@ -283,8 +275,6 @@ class Draft:
         if self._copies:
             self.check_copies()
         values = self.store.table.values
-        for tracked in self._reassigned:
-            values.check_attributes(tracked.value, tracked.attributes)
         entries: Entries = {}
         for key, value in self._assigned.items():
             self._check_replaceable(key)
@@ -294,7 +284,6 @@ class Draft:
                 json = None if type(value) in SCALARS else self._json_of(value, spare_for=key)
                 entries[key] = self.store.entry_for(values.encode(value, json))
         for key, tracked in self._tracked.items():
-            values.check_attributes(tracked.value, tracked.attributes)
             json = self._json_of(tracked.value, spare_for=key)
             if tracked.differs_from(json, values):
                 self._check_replaceable(key)

@@ -20,6 +20,7 @@ from datetime import datetime
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
 
+from effactor._internal.canonical import canonical
 from effactor._internal.quoting import outlined
 from effactor.stream_agents._records.keys import (
     ESCAPED_STARTS,
@@ -110,9 +111,14 @@ class TableDefinition:
 
     def _is_restored_as(self, text: str, key: Any) -> bool:
         try:
-            return bool(self.key_of(text) == key)
+            restored = self.key_of(text)
         except ValueError:
             return False
+        if restored == key:
+            return True
+        # A key keeps only the offset of a `datetime`. In the hour in which the clocks change, `==`
+        # is false between different zones, so we compare texts if the class has an `==` at all.
+        return restored == self.key_of(text) and canonical(restored) == canonical(key)
 
     def can_find(self, text: str) -> bool:
         """Return whether the stored key *text* is unchanged when we decode and re-encode it.

@@ -6,22 +6,18 @@ other modules of tables treat both together as the JSON of the value.
 
 import json
 import pickle
-from dataclasses import fields
 from datetime import date, datetime, timedelta
 from decimal import Decimal
-from functools import cached_property
 from io import BytesIO
-from typing import TYPE_CHECKING, Any, Final, cast, final, get_origin, override
+from typing import TYPE_CHECKING, Any, Final, final, get_origin, override
 
+from effactor._internal.attributes import slots_of, variables_of
+from effactor._internal.declared import declared_fields
 from effactor._internal.quoting import class_of
-from effactor.stream_agents._tables.lost_attributes import (
-    LostAttribute,
-    lost_in_class,
-    lost_in_value,
-)
+from effactor.stream_agents._tables.class_attributes import unannotated_attribute
 from effactor.topics._changelog import DETAILS_FOLLOW
 from effactor.topics._codecs import Codec, encoded_from
-from effactor.topics._details import Comparison, with_details
+from effactor.topics._details import Changed, with_details
 from effactor.topics._errors import Undecodable, Unencodable
 
 if TYPE_CHECKING:
@@ -49,12 +45,11 @@ def may_be_mutable(value: Any) -> bool:
     settings = getattr(value, "__dataclass_params__", None)
     if settings is None or not settings.frozen:
         return True
-    return any(may_be_mutable(getattr(value, each.name)) for each in fields(value))
-
-
-def attributes_of(value: Any) -> tuple[str, ...]:
-    """Return the names in the `__dict__` of *value*, if it has one."""
-    return tuple(getattr(value, "__dict__", ()))
+    cls = class_of(value)
+    fields = declared_fields(cls) or ()
+    if len(variables_of(value)) + len(slots_of(cls)) > len(fields):
+        return True  # its `__post_init__` has set further attributes, such as a set of ids
+    return any(may_be_mutable(getattr(value, each.name)) for each in fields)
 
 
 @final
@@ -71,29 +66,29 @@ class ValueCodec:
         # us support any type annotation.
         self._declared = Codec(list[accepted])._with_hint(hint)
         self._codec = self._declared
-        self._comparison = Comparison((), checks_attributes=False)
         self._type = value_type
         self._has_registered_parts = False
-        self._has_searched_value = False
         self._former_keys: list[FormerKeys] = []
 
     def include(self, registered: Codec) -> None:
         """Also use the custom types and the renames in *registered*, the system's codec.
 
         Raises:
-            TypeError: If a dataclass in the values has a public attribute that is not a field.
+            TypeError: If a dataclass in the values has a class attribute that looks like a field.
         """
         self._codec = self._declared._including(registered)
-        # `lost_attributes` has the rules for a table, in which a private attribute is a cache.
-        self._comparison = Comparison(self._codec._conversions, checks_attributes=False)
         if self._class is int:  # return early, so that a table of counters does not import msgspec
             return
         self._former_keys = self._codec._former_keys_in(self._type)
         for cls in self._codec._classes_in(self._type):
             if cls in self._codec._conversions:
                 self._has_registered_parts = True
-            elif (lost := lost_in_class(cast("Any", cls))) is not None:
-                raise TypeError(f"{self._where}: {lost.describe()}")
+            elif (name := unannotated_attribute(cls)) is not None:
+                raise TypeError(
+                    f"{self._where}: {cls.__name__} has no field {name!r}, so that would not be "
+                    "stored; declare the field with an annotation, or make it a property or a "
+                    "ClassVar"
+                )
 
     def is_unchanged(self, value: object, old: bytes, new: bytes) -> bool:
         """Return whether *value* is unchanged, although its JSON went from *old* to *new*.
@@ -112,11 +107,20 @@ class ValueCodec:
             # Use both comparisons. A custom `__getstate__` can hide a change from pickle, and a
             # custom `__eq__` can hide it from the comparison, which raises for a change.
             is_pickled_alike = _pickled(before) == _pickled(after)
-            return is_pickled_alike and not self._comparison.details_of(before, after)
+            return is_pickled_alike and not self._codec._comparison.details_of(before, after)
         except Exception:
             # The user's classes may raise anything. Assume a change, because storing the value
             # again is harmless.
             return False
+
+    def differs_from_copy(self, value: object, copy: object) -> bool:
+        """Return whether a *value* that cannot be encoded has changed since its deep *copy*."""
+        try:
+            return bool(self._codec._comparison.details_of(value, copy))
+        except Changed:
+            return True
+        except AttributeError, KeyError:  # a field has no value yet
+            return value != copy
 
     def json_of(self, value: Any) -> bytes:
         """Encode *value* as JSON, or raise `Unencodable`."""
@@ -132,9 +136,7 @@ class ValueCodec:
         """
         decoded = {} if spare is None else {b"[%b]" % spare[0]: [spare[1]]}
         try:
-            data, details, copies = self._codec._round_trip(
-                "list", [value], self._comparison, None, decoded
-            )
+            data, details, copies = self._codec._round_trip("list", [value], None, decoded)
         except Unencodable as error:
             raise Unencodable(value, f"{self._where}: {error.reason}") from error
         if not details:
@@ -142,8 +144,14 @@ class ValueCodec:
         [copy] = with_details(copies, details, self._codec._renames)
         return data[1:-1] + DETAILS_FOLLOW + details, copy
 
-    def writes_as(self, value: Any, data: bytes) -> bool:
-        """Return whether *value*, just decoded from *data*, is known to have that JSON again."""
+    def writes_as(self, value: Any, data: bytes, *, is_spare: bool) -> bool:
+        """Return whether *value*, just decoded from *data*, is known to have that JSON again.
+
+        The details in *data* may not fit, as those of another version of the class. Those of a
+        spare do, because `round_trip` has made them in this process.
+        """
+        if is_spare:
+            data, _, _ = data.partition(DETAILS_FOLLOW)
         return self._codec._writes_as("list", [value], b"[%b]" % data)
 
     def encode(self, value: Any, known: bytes | None = None) -> bytes:
@@ -156,32 +164,7 @@ class ValueCodec:
         """
         if type(value) is int and self._class is int:
             return b"%d" % value
-        if not self._has_searched_value:
-            self._search_first_value(value)
         return self.json_of(value) if known is None else known
-
-    def check_attributes(self, value: Any, earlier: tuple[str, ...]) -> None:
-        """Raise `Unencodable` if the dataclass *value* has gained an attribute that is not a field.
-
-        *earlier* lists the attributes that it had when it was read.
-        """
-        if not self._has_searched_value:
-            self._search_first_value(value)
-        names = attributes_of(value)
-        if names == earlier or not hasattr(value, "__dataclass_fields__"):
-            return
-        cls = class_of(value)
-        for name in names:
-            is_cache = name.startswith("_") or isinstance(getattr(cls, name, None), cached_property)
-            if name not in earlier and name not in value.__dataclass_fields__ and not is_cache:
-                what = LostAttribute(cls, name).describe()
-                raise Unencodable(value, f"{self._where}: {what}")
-
-    def _search_first_value(self, value: object) -> None:
-        lost = lost_in_value(value, self._codec._conversions)
-        if lost is not None:
-            raise Unencodable(value, f"{self._where}: {lost.describe()}")
-        self._has_searched_value = True
 
     def decode(self, data: bytes) -> Any:
         """Decode a value's JSON into a new object.

@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from datetime import datetime
 from typing import Final, final
 
+from effactor.topics._changelog import DETAILS_FOLLOW
 from effactor.topics._codecs import Encoded
 
 _TYPE_NAME: Final = "effactor:ClosedWindow"
@@ -24,7 +25,7 @@ class ClosedWindow:
         table: The name of the table.
         key_text: The encoded key.
         start: The start of the window.
-        data: The window's value as JSON.
+        data: The window's value as JSON, followed by any details.
     """
 
     table: str
@@ -34,12 +35,15 @@ class ClosedWindow:
 
     def encoded(self) -> Encoded:
         """Encode this window as the message of a dead letter."""
+        plain, _, details = self.data.partition(DETAILS_FOLLOW)
         fields = {
             "table": self.table,
             "key": self.key_text,
             "start": self.start.isoformat(),
-            "value": json.loads(self.data),
+            "value": json.loads(plain),
         }
+        if details:
+            fields["details"] = details.decode()
         return Encoded(_TYPE_NAME, json.dumps(fields).encode())
 
     @staticmethod
@@ -51,6 +55,8 @@ class ClosedWindow:
             fields = json.loads(message.data)
             start = datetime.fromisoformat(fields["start"])
             data = json.dumps(fields["value"]).encode()
+            if details := fields.get("details"):
+                data += DETAILS_FOLLOW + str.encode(details)
             return ClosedWindow(fields["table"], fields["key"], start, data)
         except KeyError, TypeError, ValueError:
             return None

@@ -56,11 +56,16 @@ class _Source:
 
     def _fields(self, shape: Any) -> list[str]:
         lines = [f"if type(part) is not {self._name_of(shape.cls)}: return False", "whole = part"]
+        slots = slots_of(shape.cls)
         if shape.cls.__dictoffset__:  # it may have attributes that are no fields
-            count = len(shape.fields) - len(slots_of(shape.cls))
-            lines.append(f"if len(whole.__dict__) != {count}: return False")
+            count = len(shape.fields) - len(slots)
+            lines += ["variables = whole.__dict__", f"if len(variables) != {count}: return False"]
         for field in shape.fields:
-            lines.append(f"part = {attribute_in_source('whole', str.__str__(field.name))}")
+            name = str.__str__(field.name)
+            if name in slots or not shape.cls.__dictoffset__:
+                lines.append(f"part = {attribute_in_source('whole', name)}")
+            else:  # this raises if only the class has the field, so that the count means nothing
+                lines.append(f"part = variables[{name!r}]")
             lines += self._statements(field.shape)
         return lines
 

@@ -14,15 +14,6 @@ import msgspec
 import pydantic
 
 
-def expected_of(sample, *, keeps_zones):
-    """Return the oracle's copy. In plain JSON, a time keeps only the offset of its zone."""
-    sample.module.KEEPS_ZONES = keeps_zones
-    try:
-        return copy.deepcopy(sample.module.make())
-    finally:
-        sample.module.KEEPS_ZONES = True
-
-
 def parts_of(value):
     if isinstance(value, Mapping):
         return [part for entry in value.items() for part in entry]
@@ -81,16 +72,16 @@ def with_plain_offsets(text):
     )
 
 
-def difference(expected, arrived, *, keeps_zones):
+def difference(expected, arrived, *, is_plain_json):
     """Describe the innermost difference between two values. Return "" if there is none."""
     if type(expected) is not type(arrived):
         return f"class: {type(expected).__name__} arrives as {type(arrived).__name__}"
     for pair in zip(parts_of(expected), parts_of(arrived), strict=False):
-        if found := difference(*pair, keeps_zones=keeps_zones):
+        if found := difference(*pair, is_plain_json=is_plain_json):
             return found
     for name, view in views_of(expected).items():
         texts = [shown(view, expected), shown(view, arrived)]
-        if not keeps_zones:
+        if is_plain_json:  # there the decoder chooses the class of a fixed offset
             texts = [with_plain_offsets(text) for text in texts]
         if texts[0] != texts[1]:
             return f"{name}: {texts[0]} arrives as {texts[1]}"

@@ -2,10 +2,12 @@
 
     python tests/support/run_module.py arrivals.routes ROUTE FIRST_SEED END_SEED
 
-prints the shortest program for each kind of fault. ROUTE is `store`, `topic`, `inbox` or `host`.
+prints the shortest program for each kind of fault. ROUTE is `store`, `topic`, `table`, `inbox` or
+`host`.
 """
 
 import asyncio
+import copy
 import json
 import logging
 import re
@@ -15,7 +17,7 @@ from contextlib import asynccontextmanager
 from dataclasses import make_dataclass
 from typing import Any, NamedTuple
 
-from arrivals.oracle import difference, expected_of
+from arrivals.oracle import difference
 from arrivals.samples import Sample, sample_of, samples
 
 from effactor import (
@@ -98,9 +100,9 @@ async def check_arrivals(route, drawn):
     assert not faults, f"{len(faults)} faults, such as\n{shortest}"
 
 
-def change_of(sample, arrived, *, keeps_zones=True):
-    expected = expected_of(sample, keeps_zones=keeps_zones)
-    return difference(expected, arrived, keeps_zones=keeps_zones)
+def change_of(sample, arrived, *, is_plain_json=False):
+    expected = copy.deepcopy(sample.module.make())
+    return difference(expected, arrived, is_plain_json=is_plain_json)
 
 
 def in_next_process(sample):
@@ -116,11 +118,39 @@ async def through_the_format_of_stores(sample):
 async def through_a_codec(sample):
     encoded = Codec(sample.module.Declared).encode(sample.module.make())
     in_next_process(sample)
-    return change_of(sample, Codec(sample.module.Declared).decode(encoded), keeps_zones=False)
+    return change_of(sample, Codec(sample.module.Declared).decode(encoded), is_plain_json=True)
+
+
+async def through_a_table(sample):
+    """An agent stores the value, and reads it in two events. A snapshot decodes the changelog."""
+    app = App("arrivals")
+    table = app.Table("values", type=sample.module.Declared)
+
+    @app.agent(name="keep", tables=[table])
+    async def keep(steps):
+        async for step in steps:
+            if step == "store":
+                table["a"] = sample.module.make()
+                yield ""
+            else:
+                yield change_of(sample, table["a"], is_plain_json=True)
+
+    async with app:
+        try:
+            changes = [await keep.ask("store")]
+        except RuntimeError as error:  # an ask gets only the text of effactor's errors
+            if "Unencodable" not in str(error):
+                raise
+            raise Unencodable(None, str(error)) from None
+        changes += [await keep.ask("read"), await keep.ask("read")]
+        in_next_process(sample)
+        snapshot = await table.snapshot()
+    return "".join(changes) or change_of(sample, snapshot["a"], is_plain_json=True)
 
 
 STORE = Route(through_the_format_of_stores, REFUSED_BY_STORES)
 TOPIC = Route(through_a_codec, REFUSED_IN_PLAIN_JSON)
+TABLE = Route(through_a_table, REFUSED_IN_PLAIN_JSON)
 
 
 def value_of(seed):
@@ -221,7 +251,7 @@ async def redis_mailboxes(url):
             await shop.spawn(Echo, mailbox=mailbox)
             echo = await web.get_actor(mailbox.address)
             reply = await echo.ask(sent(sample.module.make()), timeout=60)
-        return change_of(sample, reply, keeps_zones=False)
+        return change_of(sample, reply, is_plain_json=True)
 
     yield Route(send, REFUSED_IN_PLAIN_JSON)
 
@@ -255,8 +285,9 @@ async def hosts():
 
 async def main(name, first_seed, end_seed):
     drawn = samples(range(int(first_seed), int(end_seed)))
-    if name in {"store", "topic"}:
-        faults = await faults_of(STORE if name == "store" else TOPIC, drawn)
+    routes = {"store": STORE, "topic": TOPIC, "table": TABLE}
+    if name in routes:
+        faults = await faults_of(routes[name], drawn)
     else:
         async with inboxes() if name == "inbox" else hosts() as route:
             faults = await faults_of(route, drawn)

@@ -29,12 +29,6 @@ from zoneinfo import ZoneInfo
 import attrs, msgspec, pydantic
 
 HASH_SEED = 0  # stands for PYTHONHASHSEED, which differs in the next process
-KEEPS_ZONES = True
-
-
-def in_zone(moment, zone):
-    moment = moment.replace(tzinfo=zone)
-    return moment if KEEPS_ZONES else moment.replace(tzinfo=timezone(moment.utcoffset()))
 
 
 def changed(value, **attributes):
@@ -65,15 +59,23 @@ SCALARS = {
     "Fraction": ["Fraction(1, 3)", "Fraction(4)"],
     "UUID": ["UUID(int=7)"],
     "date": ["date(2027, 1, 2)", "datetime(2027, 1, 2)  # other class"],
-    "time": ["time(2, 30)", "time(2, 30, 0, 5, UTC)", "time(2, 30, fold=1)  # fold"],
+    "time": [
+        "time(2, 30)",
+        "time(2, 30, 0, 5, UTC)",
+        "time(2, 30, fold=1)  # fold",
+        "time(2, 30, tzinfo=ZoneInfo('Europe/Paris'))",
+        "time(2, 30, fold=1, tzinfo=ZoneInfo('UTC'))",
+    ],
     "timedelta": ["timedelta(0)", "timedelta(-1, 5, 7)", "timedelta(400)"],
     "datetime": [
         "datetime(2027, 10, 31, 2, 30, 0, 5)",
         "datetime(2027, 10, 31, 2, 30, fold=1)  # fold",
         "datetime(2027, 10, 31, 2, 30, tzinfo=UTC)",
-        "in_zone(datetime(2027, 7, 1), ZoneInfo('Europe/Paris'))",
-        "in_zone(datetime(2027, 10, 31, 2, 30, fold=1), ZoneInfo('Europe/Paris'))",
-        "in_zone(datetime(2027, 7, 1), timezone(timedelta(hours=-5), 'EST'))",
+        "datetime(2027, 7, 1, tzinfo=ZoneInfo('Europe/Paris'))",
+        "datetime(2027, 1, 1, tzinfo=ZoneInfo('Europe/London'))",
+        "datetime(2027, 3, 28, 2, 30, tzinfo=ZoneInfo('Europe/Paris'))",  # the clocks skip it
+        "datetime(2027, 10, 31, 2, 30, fold=1, tzinfo=ZoneInfo('Europe/Paris'))",
+        "datetime(2027, 7, 1, tzinfo=timezone(timedelta(hours=-5), 'EST'))",
         "pydantic.TypeAdapter(datetime).validate_python('2027-07-01T10:00+02:00')",
     ],
     "pathlib.Path": ["pathlib.Path('a/b.txt')"],
@@ -188,6 +190,7 @@ DATACLASSES = [
     Feature("", COUNTED, CHANGED_AGAIN),
     Feature("", CACHE, WITH_CACHE),
     Feature("", NOTE, WITH_NOTE),
+    Feature("", "z: int = field(default=0, init=False)\n" + dedent(NOTE), WITH_NOTE),
     Feature("", LOCK),
     Feature("frozen=True", CACHED_HASH_PROPERTY, ("used(CALL, hash)",), is_hashable=True),
     Feature("frozen=True", CACHED_HASH, ("used(CALL, hash)",), is_hashable=True),
@@ -223,6 +226,7 @@ MODELS = [
     Feature("", "z: Annotated[int, pydantic.PlainSerializer(str)] = 0", ("CALL(z=5)",)),
     Feature("", "@pydantic.computed_field\n@property\ndef z(self) -> int:\n    return 1"),
     Feature("", "_note: str = ''\n" + dedent(NOTE), WITH_NOTE),
+    Feature("", NOTE, WITH_NOTE),
     Feature("", CACHE, WITH_CACHE),
 ]
 # `deepcopy` is no oracle for a struct's undeclared attributes, which it drops, nor for its
