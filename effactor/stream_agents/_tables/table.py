@@ -141,14 +141,14 @@ class Table[V](BaseTable, MutableMapping[Any, V]):
     Only the fields of a value are stored. An event fails in these cases:
 
     - It stores a value that would come back as another class, as a `defaultdict` would.
-    - It gives a dataclass from the table a new public attribute. For inner objects and new values,
-      effactor checks that only in the first value that a worker uses.
+    - It leaves an object with an attribute that is no field, public or private, unless decoding
+      makes that attribute again with the same content. A `cached_property` is left out.
     - It changes a copy: a value of a `GlobalTable` that it does not own, or the dict of a key's
       windows. You may change a snapshot.
 
-    The app does not start if a class in a table, at any depth, has a public attribute that is no
-    field, such as `items = 0` without an annotation. Constants in capitals, a `ClassVar`, methods
-    and properties are allowed.
+    The app does not start if a dataclass in a table, at any depth, has a public class attribute
+    that is no field, such as `items = []` without an annotation. Constants in capitals, a
+    `ClassVar`, methods and properties are allowed.
     """
 
     async def snapshot(self) -> dict[Any, V]:
