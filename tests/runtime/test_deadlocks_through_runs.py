@@ -70,8 +70,9 @@ class Clerk(Actor):
 
 
 @program
-def doing(body: Any) -> Do[Any, Any]:
-    return (yield from body)
+def doing(body: Program[Any, Any]) -> Do[Any, Any]:
+    result: object = yield from body
+    return result
 
 
 def running(booking: Program[Any, Any], run: str = "b") -> Book:

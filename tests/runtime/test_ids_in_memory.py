@@ -148,7 +148,11 @@ async def test_an_equality_that_raises_means_different(system: ActorSystem, kind
         await system.runs.start(PROGRAMS[kind](Matrix()), id="r")
 
 
-@pytest.mark.parametrize("make", [*PROGRAMS.values(), lambda part: free_call(part.send, 1)])
+def sending(session: Session) -> object:
+    return free_call(session.send, 1)
+
+
+@pytest.mark.parametrize("make", [*PROGRAMS.values(), sending])
 def test_an_ended_run_does_not_keep_its_session_alive(make: Callable[[Any], Any]) -> None:
     async def main() -> None:
         async with ActorSystem() as system:
