@@ -43,7 +43,7 @@ from effactor.interpreters import trace_messages
 from effactor.programs import Again, free_run_child, step_cancelled
 from effactor_interpreters.durable.performing import permits
 from effactor_interpreters.durable.sql import replica
-from effactor_interpreters.durable.temporal import step_activity, workflow
+from effactor_interpreters.durable.temporal import heartbeats, workflow
 from effactor_interpreters.durable.temporal.decider import Decider
 from effactor_interpreters.runtime.system import metrics
 from effactor_interpreters.storage.transactions import execute
@@ -486,7 +486,7 @@ async def test_a_step_whose_worker_is_silent_is_a_takeover(engine: Engine) -> No
     meters = Meters()
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(workflow, "HEARTBEAT_TIMEOUT", timedelta(seconds=1))
-        patch.setattr(step_activity, "HEARTBEAT_INTERVAL", 1000)
+        patch.setattr(heartbeats, "HEARTBEAT_INTERVAL", 1000)
         async with measured(engine, meters.provider, limited) as durable:
             await durable.start(limited(), id="r")
             await until(lambda: counted(meters, "runs.takeovers"))

@@ -182,6 +182,8 @@ async def test_a_worker_stops_if_a_living_one_of_its_queue_has_another_store(
             assert f"has another store than {other.options['store']}" in caplog.text
             with pytest.raises(RunSuspended):
                 await ticking(stopping.run(holder(), id="waits"))
+            with pytest.raises(StoreFailed, match="another store"):
+                await stopping.runs(limit=1)  # the manual's health check
 
 
 async def test_two_namespaces_in_one_store_have_their_own_limits(

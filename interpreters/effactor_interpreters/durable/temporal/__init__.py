@@ -14,8 +14,10 @@ results. It then asks for a *decision* about them, and carries that out:
 * `worker` and `step_activity` run in their own thread, which a blocking step cannot stop.
 
 The activity timeouts and the warning about a long history are in `workflow`. The run cache and the
-maximum number of activities are in `worker`, and the heartbeats in `step_activity`. The rest:
+maximum number of activities are in `worker`, and so are the pauses before a restart. The rest:
 
+* `heartbeats`: when a step sends a heartbeat
+* `sdk_worker`: runs one worker of the SDK, and reports its failure
 * `engine`: the client side, which implements the methods of `Durable`
 * `statuses`: builds the `RunStatus` of a run, and lists those of many
 * `connection`: the client for a task queue, its timeouts and its errors

@@ -7,17 +7,19 @@ Invariants:
 * `prune_checkpoints` keeps the checkpoints of every run that the server has, in any task queue.
 """
 
+import math
+import time
 from collections.abc import Container
 from functools import cache, partial
 from typing import final
 
 from temporalio.client import AsyncActivityCancelledError
-from temporalio.service import RPCError, RPCStatusCode
+from temporalio.service import RPCError
 
 from effactor_interpreters.durable.performing.performer import LOG
 from effactor_interpreters.durable.records.formats import rules_of
 from effactor_interpreters.durable.records.step_errors import StepStuck
-from effactor_interpreters.durable.temporal.connection import TemporalConnection
+from effactor_interpreters.durable.temporal.connection import TemporalConnection, is_not_found
 from effactor_interpreters.durable.temporal.workflow_state import Heartbeat, StepItem
 from effactor_interpreters.storage import checkpoints
 from effactor_interpreters.storage.checkpoints import CheckpointRow, ListedCheckpoint
@@ -44,6 +46,7 @@ class TemporalCheckpoints:
 
     Attributes:
         has_progress: Whether this activity has stored a checkpoint.
+        confirmed_at: When `check_owner` last sent a heartbeat, by the monotonic clock.
     """
 
     def __init__(
@@ -56,6 +59,7 @@ class TemporalCheckpoints:
     ) -> None:
         self.worker: str = ""
         self.has_progress: bool = False
+        self.confirmed_at: float = -math.inf
         self._connection = connection
         self._database = database
         self._run = checkpoint_prefix(connection) + run
@@ -100,12 +104,13 @@ class TemporalCheckpoints:
         """
         async with self._connection.client() as client:
             handle = client.get_async_activity_handle(task_token=self._token)
+            self.confirmed_at = time.monotonic()
             try:
                 await handle.heartbeat(*Heartbeat("waiting", 0.0, self.has_progress))
             except AsyncActivityCancelledError:
                 raise ActivityEnded from None
             except RPCError as error:
-                if error.status == RPCStatusCode.NOT_FOUND:
+                if is_not_found(error):
                     raise ActivityEnded from None
                 raise
 

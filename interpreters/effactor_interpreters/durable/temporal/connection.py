@@ -7,6 +7,7 @@ from contextlib import suppress
 from typing import Any, Final, final
 
 from temporalio.api.common.v1 import WorkflowExecution
+from temporalio.api.errordetails.v1 import NamespaceNotFoundFailure
 from temporalio.api.workflowservice.v1 import DescribeWorkflowExecutionRequest
 from temporalio.client import Client, WorkflowHandle
 from temporalio.common import RawValue
@@ -22,6 +23,16 @@ from effactor_interpreters.storage.errors import StoreFailed
 CONNECT_TIMEOUT: Final = 5.0  # seconds
 REQUEST_TIMEOUT: Final = 30.0  # the default timeout for requests to Temporal, in seconds
 _URL: Final = re.compile(r"temporal://([\w.:\[\]-]+)/([\w.-]+)/([\w.-]+)")
+
+
+def is_not_found(error: RPCError) -> bool:
+    """Return whether the workflow or activity of a request is missing, and not its namespace."""
+    return error.status == RPCStatusCode.NOT_FOUND and not _lacks_namespace(error)
+
+
+def _lacks_namespace(error: RPCError) -> bool:
+    details = error.grpc_status.details
+    return any(detail.Is(NamespaceNotFoundFailure.DESCRIPTOR) for detail in details)
 
 
 @final
@@ -73,7 +84,13 @@ class TemporalConnection:
             reason = "no Temporal server answers; check the address, or start one"
             raise StoreFailed(self.path, f"{reason}: temporal server start-dev") from None
         except RPCError as error:
-            raise StoreFailed(self.path, f"Temporal reports: {error}") from None
+            reason = f"Temporal reports: {error}"
+            if _lacks_namespace(error):
+                reason = (
+                    f"the namespace {self.namespace} is not found; check its name, or create it: "
+                    f"temporal operator namespace create --namespace {self.namespace}"
+                )
+            raise StoreFailed(self.path, reason) from None
 
     async def _connect(self) -> Client:
         try:
@@ -106,7 +123,7 @@ class TemporalConnection:
             try:
                 yield client
             except RPCError as error:
-                if error.status != RPCStatusCode.NOT_FOUND:
+                if not is_not_found(error):
                     raise
                 missing = f"Temporal has no run with the id {quoted(run)}; start it first"
                 raise LookupError(missing) from None

@@ -19,7 +19,7 @@ from temporalio.api.workflowservice import v1 as service
 from temporalio.client import Client, WorkflowContinuedAsNewError, WorkflowFailureError
 from temporalio.common import RawValue, WorkflowIDReusePolicy
 from temporalio.exceptions import WorkflowAlreadyStartedError
-from temporalio.service import RPCError, RPCStatusCode
+from temporalio.service import RPCError
 
 from effactor._internal.quoting import error_text, quoted
 from effactor.programs._errors import RunStuck, RunSuspended
@@ -61,7 +61,11 @@ from effactor_interpreters.durable.temporal.checkpoints import (
     prune_checkpoints,
 )
 from effactor_interpreters.durable.temporal.children import exit_after
-from effactor_interpreters.durable.temporal.connection import CONNECT_TIMEOUT, TemporalConnection
+from effactor_interpreters.durable.temporal.connection import (
+    CONNECT_TIMEOUT,
+    TemporalConnection,
+    is_not_found,
+)
 from effactor_interpreters.durable.temporal.decider import Decider, HeldRun, WorkerState
 from effactor_interpreters.durable.temporal.executions import Execution
 from effactor_interpreters.durable.temporal.history import WorkflowReader
@@ -125,6 +129,7 @@ class TemporalEngine:
         self._state: WorkerState | None = None  # the state of the most recently started worker
         self._limits: StoredLimits | None = None  # None unless the worker has a `store=`
         self._background: list[asyncio.Task[None]] = []
+        self._has_other_store = False  # whether that has stopped the worker
         self._awaited = Counter[str]()
         self.suspensions: int = 0
         self._callers: dict[asyncio.Future[None], None] = {}  # one for each call of `result`
@@ -159,6 +164,7 @@ class TemporalEngine:
             worker.leave()
             raise
         self._worker = worker
+        self._has_other_store = False
         self._state = state
         self._limits = limits
         self._background = [asyncio.create_task(self._review_runs(state))]
@@ -176,6 +182,7 @@ class TemporalEngine:
                 'queue the same store="postgresql://...", and start this one again'
             )
             LOG.error(text, self._connection.path, quoted(other), store.path)
+            self._has_other_store = True
             self.interrupt()
 
     async def suspend(self, grace_period: float) -> None:
@@ -608,8 +615,22 @@ class TemporalEngine:
         return await self._statuses.status(run)
 
     async def statuses(self, selection: RunFilter) -> list[RunStatus]:
-        """Return the status of each selected run, in the order of their start."""
+        """Return the status of each selected run, in the order of their start.
+
+        The manual's health check calls this, so it fails while our worker cannot work.
+        """
+        self._check_worker()
         return await self._statuses.statuses(selection)
+
+    def _check_worker(self) -> None:
+        if self._worker is None:
+            return
+        if self._has_other_store:
+            reason = "this worker has stopped, because another one has another store; see the log"
+            raise StoreFailed(self._connection.path, reason)
+        if failure := self._worker.failure:
+            reason = f"this worker has failed, and starts again after a pause: {failure}"
+            raise StoreFailed(self._connection.path, reason)
 
     async def counts(self) -> dict[str, int]:
         """Count the running runs, and the stuck runs that this worker knows of."""
@@ -775,7 +796,7 @@ class TemporalEngine:
             try:
                 await client.workflow_service.delete_workflow_execution(request, retry=True)
             except RPCError as error:
-                if error.status != RPCStatusCode.NOT_FOUND:  # NOT_FOUND means already deleted
+                if not is_not_found(error):  # otherwise it is already deleted
                     raise
 
 

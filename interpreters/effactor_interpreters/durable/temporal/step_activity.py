@@ -36,6 +36,11 @@ from effactor_interpreters.durable.records.step_errors import OutcomeUnstorable,
 from effactor_interpreters.durable.records.steps import DurableStep
 from effactor_interpreters.durable.temporal.checkpoints import ActivityEnded, TemporalCheckpoints
 from effactor_interpreters.durable.temporal.decider import WorkerState
+from effactor_interpreters.durable.temporal.heartbeats import (
+    FIRST_HEARTBEAT,
+    HEARTBEAT_INTERVAL,
+    Heartbeats,
+)
 from effactor_interpreters.durable.temporal.limits import no_store_error, run_of
 from effactor_interpreters.durable.temporal.payloads import label_of, payload_of, text_in
 from effactor_interpreters.durable.temporal.run_format import (
@@ -43,15 +48,10 @@ from effactor_interpreters.durable.temporal.run_format import (
     is_too_new,
 )
 from effactor_interpreters.durable.temporal.system_loop import LoopCall, SystemLoop
-from effactor_interpreters.durable.temporal.workflow_state import StepFate, StepPhase
+from effactor_interpreters.durable.temporal.workflow_state import Heartbeat, StepFate, StepPhase
 from effactor_interpreters.fibers.fiber import describe_operation
 from effactor_interpreters.storage.errors import StoreFailed
 
-# Seconds until a step's first heartbeat. We keep this short, because a run delays its due timers
-# until a heartbeat shows that the step has started.
-FIRST_HEARTBEAT: Final = 0.1
-# Seconds between heartbeats. A step finds out that it is cancelled only when it sends one.
-HEARTBEAT_INTERVAL: Final = 0.5
 # The default delay before Temporal retries an activity that this worker has declined.
 _RETRY_DELAY: Final = timedelta(seconds=1)
 # How much the retry delay grows with each attempt, for an activity that only a newer effactor
@@ -121,6 +121,10 @@ class StepActivity:
         self._opened = time.monotonic()
         self._suspects_turn = asyncio.Lock()
 
+    def on_restart(self) -> None:
+        """Leave the steps that have waited during the worker's downtime to the decider."""
+        self._opened = time.monotonic()
+
     async def perform(self, key: str, operation: RawValue) -> RawValue:
         """Perform a step, and return its encoded result. `StepItem.of_result` decodes it."""
         info = activity.info()
@@ -186,8 +190,9 @@ class StepActivity:
         try:
             # While we wait for the lock, report this step as "queued", at least once. If another
             # step crashes the process, that heartbeat shows that this step was not the cause.
+            heartbeats = Heartbeats()
             while True:
-                activity.heartbeat("queued", 0.0)
+                heartbeats.send_if_due(Heartbeat("queued"))
                 await asyncio.sleep(HEARTBEAT_INTERVAL)
                 if turn.done():
                     break
@@ -207,13 +212,13 @@ class StepActivity:
         self, loop_call: LoopCall[_Performed], checkpoints: TemporalCheckpoints
     ) -> _Performed:
         """Send heartbeats until a step has ended."""
-        pause = FIRST_HEARTBEAT
+        heartbeats = Heartbeats()
         while True:
             blocked_for = 0.0
             try:
-                await asyncio.wait([loop_call.result], timeout=pause)
+                await asyncio.wait([loop_call.result], timeout=heartbeats.pause)
                 if not loop_call.result.done():
-                    blocked_for = await self._loop.blocked_for()
+                    blocked_for = await self._loop.blocked_for(heartbeats.ping_timeout)
             except asyncio.CancelledError:
                 # Cancel the step, but keep waiting: the activity must not end before its step has
                 # ended.
@@ -224,8 +229,8 @@ class StepActivity:
                 return loop_call.result.result()
             if loop_call.cancel_if_overdue():
                 raise retry_later("the event loop of this worker is blocked")
-            activity.heartbeat(_phase_of(loop_call), blocked_for, checkpoints.has_progress)
-            pause = HEARTBEAT_INTERVAL
+            heartbeat = Heartbeat(_phase_of(loop_call), blocked_for, checkpoints.has_progress)
+            heartbeats.send_if_due(heartbeat, checkpoints.confirmed_at)
 
     async def _perform_in_system(
         self, key: str, operation: RawValue, checkpoints: TemporalCheckpoints

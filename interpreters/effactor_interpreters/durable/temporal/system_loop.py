@@ -9,8 +9,6 @@ from contextlib import suppress
 from functools import partial
 from typing import Any, Final, final
 
-# How many seconds the event loop has to respond before we consider it blocked.
-_PING_TIMEOUT: Final = 0.05
 # If the loop has not started a coroutine after this many seconds, we cancel the coroutine, so that
 # Temporal can retry its activity on another worker.
 _START_TIMEOUT: Final = 5.0
@@ -39,17 +37,23 @@ class SystemLoop:
         with suppress(RuntimeError):
             self._loop.call_soon_threadsafe(function)
 
-    async def blocked_for(self) -> float:
+    def cancel_tasks(self) -> None:
+        """Cancel the unfinished tasks. Call this only on the target loop."""
+        for task in self.tasks:
+            if not task.cancelling():
+                task.cancel()
+
+    async def blocked_for(self, seconds: float) -> float:
         """Ping the system's loop, and return for how many seconds it has been unresponsive.
 
-        Return 0 if it answers quickly.
+        Return 0 if it answers within *seconds*.
         """
         # Send only one ping at a time, so that pings do not pile up on a blocked loop.
         if self._answer is None or self._answer.done():
             answer: Future[None] = Future()
             self._answer = asyncio.wrap_future(answer)
             self.call_soon(partial(self._reply, answer))
-        answered, _ = await asyncio.wait([self._answer], timeout=_PING_TIMEOUT)
+        answered, _ = await asyncio.wait([self._answer], timeout=seconds)
         return 0.0 if answered else time.monotonic() - self._answered_at
 
     def _reply(self, answer: Future[None]) -> None:

@@ -3,11 +3,16 @@
 Programs and steps run on the actor system's event loop, which a step may block. If the worker
 shared that loop, it could not send heartbeats meanwhile, and Temporal would repeat the step
 forever.
+
+The SDK ends its worker for good if the server refuses its polls, as when a permission is missing.
+We then cancel the steps in flight, because their cancellations may not reach us any more. After a
+pause we start another worker, whether or not those steps have ended.
 """
 
 import asyncio
 import sys
 import threading
+import time
 from collections import Counter
 from collections.abc import Callable, Coroutine
 from concurrent.futures import Future
@@ -37,6 +42,7 @@ from effactor_interpreters.durable.records.formats import RunTooNew
 from effactor_interpreters.durable.records.inbox_messages import StoredMessage
 from effactor_interpreters.durable.temporal.decider import Decider, WorkerState
 from effactor_interpreters.durable.temporal.executions import Execution
+from effactor_interpreters.durable.temporal.heartbeats import FIRST_HEARTBEAT, HEARTBEAT_INTERVAL
 from effactor_interpreters.durable.temporal.history import STUCK, Refusal, WorkflowReader
 from effactor_interpreters.durable.temporal.payloads import (
     LARGEST_PAYLOAD,
@@ -48,9 +54,8 @@ from effactor_interpreters.durable.temporal.run_format import (
     format_in_label,
     is_too_new,
 )
+from effactor_interpreters.durable.temporal.sdk_worker import OnFatalError, SdkWorker, reason_of
 from effactor_interpreters.durable.temporal.step_activity import (
-    FIRST_HEARTBEAT,
-    HEARTBEAT_INTERVAL,
     StepActivity,
     later_release_error,
     retry_later,
@@ -79,6 +84,13 @@ _MAX_ACTIVITIES: Final = 1000  # how many activities one worker runs concurrentl
 _STICKY_TIMEOUT: Final = timedelta(seconds=2)
 # Seconds between checks of whether the actor system's loop is closed.
 _CLOSED_LOOP_INTERVAL: Final = 1.0
+_FIRST_RESTART_DELAY: Final = 1.0  # in seconds; it doubles with each failure of the SDK's worker
+_MAX_RESTART_DELAY: Final = 30.0
+# After how many seconds a restarted worker counts as healthy, if it has had no task until then.
+_HEALTHY_AFTER: Final = 5.0
+# The restart delay is reset if a worker has lasted this many seconds. The SDK tolerates refused
+# polls for half as long.
+_STABLE_AFTER: Final = 120.0
 _MAX_STUCK_RUNS: Final = 100_000  # how many stuck runs we remember
 _MAX_COUNTED_STUCK_RUNS: Final = 100  # how many stuck runs we count; each costs a request
 
@@ -133,6 +145,7 @@ class TemporalWorker:
         has_codec: Whether the client has a payload codec.
         workflow: The workflow class that this worker registers.
         ended: A future that is done when the worker has ended.
+        failure: Why the SDK has ended its worker, or "" once another one works.
     """
 
     def __init__(
@@ -144,6 +157,7 @@ class TemporalWorker:
         attributes = {"host": self, "__module__": RunWorkflow.__module__}
         subclass = type(RunWorkflow.__name__, (RunWorkflow,), attributes)
         self.workflow: Final[type] = workflow.defn(dynamic=True, sandboxed=False)(subclass)
+        self.failure: str = ""
         self._client = client
         self._name = name
         self._metrics = state.environment.metrics
@@ -153,6 +167,7 @@ class TemporalWorker:
         self._step_loop = SystemLoop()
         self._decision_loop = SystemLoop()
         self._steps = StepActivity(state, self._step_loop)
+        self._sdk_workers: list[SdkWorker] = []  # the latest, after those that still shut down
         self._was_busy = False
         self._handles = count()
         self._cached: dict[int, _CachedRun] = {}
@@ -241,12 +256,75 @@ class TemporalWorker:
             self._ended.set_result(None)
 
     async def _work(self) -> None:
+        """Keep a worker of the SDK running until we leave."""
+        leaving = asyncio.wrap_future(self._leaving)
+        path = self._state.connection.path
+        delay = _FIRST_RESTART_DELAY
+        while not self._must_end():
+            began = time.monotonic()
+            failure = await self._poll(leaving)
+            if failure and self._must_end():
+                LOG.error("the worker of %s has failed while it was leaving: %s", path, failure)
+            elif failure:
+                self.failure = failure
+                if time.monotonic() - began > _STABLE_AFTER:
+                    delay = _FIRST_RESTART_DELAY
+                text = "the worker of %s has failed, and starts again in %g s: %s"
+                LOG.error(text, path, delay, failure)
+                await asyncio.wait([leaving], timeout=delay)
+                delay = min(2 * delay, _MAX_RESTART_DELAY)
+                self._steps.on_restart()
+        await asyncio.gather(*(each.ended for each in self._sdk_workers), return_exceptions=True)
+
+    def _must_end(self) -> bool:
+        # Also end if the user's event loop is closed without exiting the `Durable` block.
+        return self._leaving.done() or self._step_loop.is_closed
+
+    async def _poll(self, leaving: asyncio.Future[None]) -> str:
+        """Run one worker of the SDK. Return why it has failed, or "" if we have shut it down."""
+        try:
+            worker = SdkWorker(self._create_worker)
+        except Exception as error:
+            if not self._created.done():
+                raise
+            return reason_of(error)
+        self._sdk_workers = [each for each in self._sdk_workers if not each.ended.done()] + [worker]
+        if not self._created.done():
+            self._created.set_result(None)
+        healthy = asyncio.get_running_loop().call_later(_HEALTHY_AFTER, self._mark_healthy)
+        while not (worker.failure.done() or self._must_end()):
+            await asyncio.wait(
+                [worker.failure, leaving],
+                timeout=_CLOSED_LOOP_INTERVAL,
+                return_when=asyncio.FIRST_COMPLETED,
+            )
+        healthy.cancel()
+        if not worker.failure.done():
+            await self._wait_until_quiet()
+            await worker.shutdown()
+            return worker.failure.result() if worker.failure.done() else ""
+        self._step_loop.call_soon(self._step_loop.cancel_tasks)
+        worker.ended.add_done_callback(partial(self._release_all, list(self._cached)))
+        return worker.failure.result()
+
+    def _release_all(self, handles: list[int], _ended: object) -> None:
+        """Unregister the workflows of a failed worker, which the SDK does not evict."""
+        for handle in handles:
+            self.release(handle)
+
+    def _mark_healthy(self) -> None:
+        if not self._sdk_workers[-1].failure.done():
+            self.failure = ""
+
+    def _create_worker(self, on_fatal_error: OnFatalError) -> Worker:
         @activity.defn(name=STEP)
         async def step(key: str, operation: RawValue) -> RawValue:
+            self._mark_healthy()
             return await self._steps.perform(key, operation)
 
         @activity.defn(name=DECIDE)
         async def decide(request: RawValue) -> RawValue:
+            self._mark_healthy()
             if activity.info().is_local:
                 return await self._decide_locally(*unpacked(request))
             run_format = format_in_label(label_of(request))
@@ -262,6 +340,7 @@ class TemporalWorker:
             workflows=[self.workflow],
             activities=[step, decide],
             plugins=[_FewTasksForASmallCache("effactor")],
+            on_fatal_error=on_fatal_error,
             max_concurrent_activities=_MAX_ACTIVITIES,
             max_heartbeat_throttle_interval=timedelta(seconds=FIRST_HEARTBEAT),
             sticky_queue_schedule_to_start_timeout=_STICKY_TIMEOUT,
@@ -278,20 +357,7 @@ class TemporalWorker:
         # this line when we stop using `debug_mode`.
         # https://github.com/temporalio/sdk-python/blob/1.38.0/temporalio/worker/_debugger.py
         sys.breakpointhook = breakpoint_hook
-        running = asyncio.create_task(worker.run())
-        self._created.set_result(None)
-        leaving = asyncio.wrap_future(self._leaving)
-        # Also stop if the user's event loop is closed without exiting the `Durable` block.
-        while not (running.done() or leaving.done() or self._step_loop.is_closed):
-            await asyncio.wait(
-                [running, leaving],
-                timeout=_CLOSED_LOOP_INTERVAL,
-                return_when=asyncio.FIRST_COMPLETED,
-            )
-        if not running.done():
-            await self._wait_until_quiet()
-            await worker.shutdown()
-        await running
+        return worker
 
     async def _wait_until_quiet(self) -> None:
         """Wait for a pause in the workflow tasks before we shut down.
