@@ -1,12 +1,12 @@
 """What only Ray has. Tests with the mark `ray` run in the session that the first test starts."""
 
 import asyncio
-import atexit
 import os
 import re
 import socket
 import subprocess
 import sys
+import traceback
 from importlib import import_module
 from pathlib import Path
 from typing import Any
@@ -17,7 +17,7 @@ from ray_cluster import INSIDE, add_node, isolated, new_cluster
 from waiting import until
 
 from effactor import Actor, ActorRef, ActorSystem, pool
-from effactor.errors import AskLost
+from effactor.errors import AskLost, Unencodable
 from effactor.hosts import RayHosts
 from effactor_interpreters.runtime.state.hosts import HostPacket
 
@@ -115,7 +115,7 @@ async def test_results_that_overtake_each_other_are_received_in_the_order_of_the
     actor.run.remote.return_value = asyncio.Future[None]()
     actor.poll.remote = polled.get
     actor.exchange.remote.return_value = exchanged.get()
-    host = handle_class()(Mock(), actor, 1)
+    host = handle_class()(Mock(), actor)
     host.send(HostPacket(b"request", []))
     polled.put_nowait((1, [b"second"]))
     polled.put_nowait((2, [b"third"]))
@@ -247,20 +247,77 @@ async def test_a_lost_host_loses_as_many_asks_as_the_concurrency_of_its_actor(
     assert list(map(type, replies)) == [AskLost] * concurrency + [tuple] * (5 - concurrency)
 
 
-class Toucher(Actor[Path]):
-    def on_receive(self, message: Path) -> int:
-        atexit.register(message.touch)
-        return os.getpid()
+KEY = "made-up-key-1234"
+
+
+@pytest.mark.ray
+@pytest.mark.parametrize(
+    ("options", "words"),
+    [
+        (
+            {"num_gpus": 1, "start_timeout": 0.5, "runtime_env": {"env_vars": {"A": KEY}}},
+            "num_gpus",
+        ),
+        ({"runtime_env": {"env_vars": {"A": KEY.encode()}}}, "env_vars"),
+        ({"runtime_env": {"working_dir": f"/{KEY}"}}, "<hidden>"),
+        ({"runtime_env": {"working_dir": f"file:///{KEY}.zip"}}, "runtime_env_agent.log"),
+    ],
+    ids=["no room", "wrong type", "no URI", "set-up fails"],
+)
+async def test_no_error_and_no_log_line_has_a_value_of_the_runtime_env(
+    options: dict[str, Any],
+    words: str,
+    caplog: pytest.LogCaptureFixture,
+    capfd: pytest.CaptureFixture[str],
+) -> None:
+    async def spawn() -> None:
+        async with ActorSystem(dispatchers={"ray": RayHosts(1, **options)}) as system:
+            await system.spawn(Probe, dispatcher="ray")
+
+    with pytest.raises(Exception, match=words) as caught:
+        await spawn()
+    shown = [*traceback.format_exception(caught.value), caplog.text, *capfd.readouterr()]
+    assert KEY not in "".join(shown)
+
+
+class Putter(Actor[object]):
+    def on_receive(self, message: object) -> object:
+        return {"weights": ray().put(b"x")} if message == "put" else message
+
+
+@pytest.mark.ray
+async def test_an_object_ref_is_refused_in_a_message_and_in_a_reply() -> None:
+    async with ActorSystem(dispatchers={"ray": RayHosts(1)}) as system:
+        putter = await system.spawn(Putter, dispatcher="ray")
+        for message in [ray().put(b"x")], "put":
+            with pytest.raises(
+                Unencodable, match="await this ObjectRef of Ray, and send its value"
+            ):
+                await putter.ask(message)
+        assert await putter.ask(await ray().put(b"x")) == b"x"
 
 
 @pytest.mark.campaign
 @pytest.mark.ray
-async def test_a_host_has_run_its_exit_hooks_when_the_shutdown_ends(tmp_path: Path) -> None:
-    async with ActorSystem(dispatchers={"ray": RayHosts(1)}) as system:
-        toucher = await system.spawn(Toucher, dispatcher="ray")
-        pid = await toucher.ask(tmp_path / "hook")
-    assert (tmp_path / "hook").exists()
-    await until(lambda: not lives(pid))
+async def test_a_pool_answers_after_the_loss_of_a_node_that_cannot_be_replaced(
+    ray_cluster: Any, tmp_path: Path, caplog: pytest.LogCaptureFixture
+) -> None:
+    (node,) = ray_cluster.worker_nodes
+    hosts = RayHosts(2, num_cpus=2)  # each host fills a node
+    async with ActorSystem(dispatchers={"ray": hosts}) as system:
+        workers = await system.spawn(pool(Probe, 2), dispatcher="ray")
+        hosts._timeout = 1  # only now, because the first start may be slow
+        await asyncio.to_thread(ray_cluster.remove_node, node)
+        try:
+            await until(lambda: "shares a running host" in caplog.text)
+            busy = workers.ask_nowait(tmp_path)
+            # One worker is busy, so the other one answers these.
+            replies = await asyncio.gather(*(workers.ask("where") for _ in range(10)))
+            (tmp_path / "go").touch()
+            replies.append(await busy)
+            assert len(set(replies)) == 1
+        finally:
+            add_node(ray_cluster, num_cpus=2)
 
 
 @pytest.mark.campaign

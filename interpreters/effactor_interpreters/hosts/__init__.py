@@ -30,5 +30,5 @@ The engines, with their options and defaults. Their interface is in runtime/stat
 
 * `processes`, `socket_pipe`: `ProcessHosts`, which starts child processes; the sockets to them
 * `exit_status`: describes how a child process has ended
-* `ray`: `RayHosts`
+* `ray`, `ray_secrets`: `RayHosts`; keeps the values of its `runtime_env` out of errors
 """

@@ -36,7 +36,7 @@ _SET_PARENT_DEATH_SIGNAL: Final = 1  # Linux's `PR_SET_PDEATHSIG`; see prctl(2)
 
 def main(pickles_fd: str, buffers_fd: str) -> None:
     """Run the host. The first packet it receives is JSON for `multiprocessing.spawn.prepare`."""
-    _ignore_signals()
+    ignore_signals()
     _die_with_parent()
     sockets = SocketEnds(_inherited_socket(pickles_fd), _inherited_socket(buffers_fd))
     # Close the sockets in forked children. Otherwise they would keep the pipe open, and the parent
@@ -71,7 +71,9 @@ def _inherited_socket(fd: str) -> socket.socket:
     return inherited
 
 
-def _ignore_signals() -> None:
+def ignore_signals() -> None:
+    """Ignore `IGNORED_SIGNALS` in this process, but not in its children."""
+
     def block() -> None:
         signal.pthread_sigmask(signal.SIG_BLOCK, IGNORED_SIGNALS)
 

@@ -6,6 +6,8 @@
 * A class defined in a script is sent in full until the receiver confirms that it has the class.
   After that only its number is sent. This is faster, and it keeps cloudpickle from replacing the
   original class's methods with copies each time the class is sent back.
+* Ray's `ObjectRef` is refused. A plain pickle of it lacks the owner, and never resolves. Ray's own
+  pickler adds the owner, but then keeps the object in memory until the sender's process ends.
 
 Sending classes by number is required for as long as cloudpickle's `_class_setstate` overwrites the
 attributes of an existing class:
@@ -199,7 +201,13 @@ def reducer_of(cls: Any) -> Callable[[Any], Reduction] | None:
         return _of_struct if config.omit_defaults or config.repr_omit_defaults else None
     if cls.__reduce__ is Decimal.__reduce__ and cls is not Decimal:
         return _of_decimal
+    if issubclass(cls, getattr(sys.modules.get("ray"), "ObjectRef", ())):
+        return _refuse_object_ref
     return None
+
+
+def _refuse_object_ref(_ref: object) -> Reduction:
+    raise TypeError("await this ObjectRef of Ray, and send its value")
 
 
 def _of_decimal(number: Decimal) -> Reduction:

@@ -12,6 +12,8 @@ Invariants:
   was cancelled. If it never finishes, the watchdog or the shutdown timeout kills the host.
 * When a host is lost, each of its actors fails once. The messages that were being handled are
   refused with `AskLost`, so that they do not trigger supervision a second time.
+* If a lost host cannot be replaced, actors share the hosts that still run. They do not wait for
+  further attempts to replace it, and they are not moved when one succeeds.
 """
 
 import asyncio
@@ -63,6 +65,9 @@ class HostPlacement:
         self.size: int = hosts.size or system.world.cores()
         self.connections: list[ToHost] = []  # includes hosts that are still shutting down
         self._classes: dict[object, type[ActorProxy]] = {}
+        self._has_lost_host = False
+        # How many hosts were running when a lost host could not be replaced. None once more run.
+        self._room: int | None = None
 
     def proxy_factory(
         self, factory: Callable[[], Any], check: Callable[[Any], None] | None
@@ -96,17 +101,40 @@ class HostPlacement:
 
         The returned host might still be starting.
         """
+        if any(each.host is not None and not each.is_usable for each in self.connections):
+            self._has_lost_host = True
         self.connections = [
             connection for connection in self.connections if not connection.task.done()
         ]
         usable = [connection for connection in self.connections if connection.is_usable]
+        running = self._running()
+        if self._room is not None and len(running) > self._room:
+            self._room = None
         has_free_host = any(
             not connection.proxies and not _may_hang(connection) for connection in usable
         )
-        if len(usable) < self.size and not has_free_host:
+        needs_host = len(usable) < self.size and not has_free_host
+        if needs_host:
+            # Also if there was no room: a later actor gets this host, should it start.
             self.connections.append(ToHost(self._system, self._hosts))
-            return self.connections[-1]
-        return min(usable, key=lambda connection: (_may_hang(connection), len(connection.proxies)))
+        if len(running) == self._room:
+            return min(running, key=_load_of)
+        return self.connections[-1] if needs_host else min(usable, key=_load_of)
+
+    def _running(self) -> list[ToHost]:
+        return [each for each in self.connections if each.host is not None and each.is_usable]
+
+    def share_running_hosts(self) -> bool:
+        """A host has failed to start. Return whether `choose` will return a running host instead.
+
+        It does so only after the loss of a host. Before that, the user must learn that the
+        dispatcher asks for more than there is.
+        """
+        running = self._running()
+        if not self._has_lost_host or not running:
+            return False
+        self._room = len(running)
+        return True
 
     def end(self) -> None:
         """Tell all hosts to exit, without waiting for them."""
@@ -117,6 +145,10 @@ class HostPlacement:
         """Wait until all hosts have run their exit hooks and exited."""
         if self.connections:
             await asyncio.wait([connection.task for connection in self.connections])
+
+
+def _load_of(connection: ToHost) -> tuple[bool, int]:
+    return _may_hang(connection), len(connection.proxies)
 
 
 def _may_hang(connection: ToHost) -> bool:
@@ -244,16 +276,25 @@ class ActorProxy(Actor[Any]):
     async def _assign_host(self) -> ToHost:
         """Assign this actor to a host, and wait until the host has started.
 
-        If other actors are blocking that host, choose again.
+        Choose again if other actors are blocking that host, or if it fails to replace a lost host.
         """
         path = self._own.ref.path
         while True:
             connection = self._placement.choose()
             self.connection = connection
             connection.proxies[path] = self
-            await connection.ready()
-            if not connection.watchdog.work or await connection.responds():
-                break
+            try:
+                await connection.ready()
+            except ConnectionError:
+                raise  # the host was lost, so `_early_hook` starts another one
+            except Exception as error:
+                if connection.host is not None or not self._placement.share_running_hosts():
+                    raise
+                text = "%s shares a running host, because a lost host cannot be replaced: %s"
+                self._own.system.log.warning(text, self._own.full_path, error)
+            else:
+                if not connection.watchdog.work or await connection.responds():
+                    break
             connection.proxies.pop(path, None)
         # Remove any leftover object with this path. An earlier proxy may have ended without waiting
         # for its object to stop.

@@ -1,10 +1,11 @@
-"""Runs actors on a Ray cluster. Each host process is one async Ray actor.
+"""Runs actors on a Ray cluster. Each host process is one threaded Ray actor.
 
-Only a private function of `atexit` runs the exit hooks. `RayHosts._start` checks it.
+Only private functions of `threading` and `atexit` join the threads and run the exit hooks.
+`RayHosts._start` checks them.
 
 Design:
 
-- Async Ray actors reorder calls, so at most one `exchange` and one `poll` are in flight. Each
+- Threaded Ray actors reorder calls, so at most one `exchange` and one `poll` are in flight. Each
   carries the data that has accumulated since the previous one. A large buffer is split over many
   calls, because Ray holds the GIL while it copies a buffer.
 - A quick reply returns with the `exchange` that brought its request, so such an ask costs one Ray
@@ -12,38 +13,43 @@ Design:
   so the host numbers them.
 - Ray neither restarts a host nor retries a call. After any Ray error a batch may be missing, so
   the host is killed, even if Ray says that it may come back.
-- A host runs its exit hooks within a call, and the home then kills it. If Ray ended the process,
-  the home could neither wait for the hooks nor kill one that hangs.
+- A host has its own event loop, in a thread that does what the main thread of a child process does:
+  it closes the loop, joins the other threads, and runs the exit hooks. The loop of an async Ray
+  actor could not be closed, because Ray needs it to reply.
+- All that happens within the call `run`, and the home then kills the host. If Ray ended the
+  process, the home could neither wait for the hooks nor kill one that hangs.
 - The home owns its Ray actors, so Ray ends them when the home dies.
 - Any Ray call starts a new cluster if none is connected, so we check `is_initialized` first.
 
 The `is_initialized` checks before calls can go if Ray stops connecting automatically:
 https://github.com/ray-project/ray/blob/ray-2.61.0/python/ray/_private/auto_init_hook.py
 
-The limit of one `exchange` and one `poll` can go if async actors ever accept
+The limit of one `exchange` and one `poll` can go if threaded actors ever accept
 `allow_out_of_order_execution=False`:
 https://github.com/ray-project/ray/blob/ray-2.61.0/python/ray/actor.py
 """
 
 import asyncio
 import atexit
-import faulthandler
-import os
 import sys
+import threading
 from collections import deque
+from collections.abc import Awaitable, Coroutine
+from concurrent import futures
 from importlib import import_module
 from itertools import count
-from threading import Thread, current_thread
 from typing import Any, Final, NamedTuple, final, override
 
 from effactor._internal.arguments import Duration, import_optional, in_seconds
 from effactor._internal.private_names import PYTHON, Defined, PrivateNames
+from effactor_interpreters.hosts.host_main import ignore_signals
 from effactor_interpreters.hosts.packets import (
     PIECE_SIZE,
     ArrivingBuffer,
     pieces_of,
     view_of,
 )
+from effactor_interpreters.hosts.ray_secrets import hiding_values_of
 from effactor_interpreters.runtime.state.hosts import (
     Buffer,
     HostPacket,
@@ -53,11 +59,14 @@ from effactor_interpreters.runtime.state.hosts import (
 )
 from effactor_interpreters.runtime.state.system import System
 
-# This use of a private name can be removed once Python has a public way to run the exit hooks
-# without exiting:
-# https://github.com/python/cpython/blob/v3.14.8/Modules/atexitmodule.c
-_ATEXIT: Final = PrivateNames("RayHosts", PYTHON, Defined("atexit", "_run_exitfuncs"))
+# These uses of private names can be removed once Python has a public way to join its threads and
+# run the exit hooks without exiting. See `wait_for_thread_shutdown` and `_PyAtExit_Call` in:
+# https://github.com/python/cpython/blob/v3.14.8/Python/pylifecycle.c
+_EXIT_FUNCTIONS: Final = PrivateNames(
+    "RayHosts", PYTHON, Defined("threading", "_shutdown"), Defined("atexit", "_run_exitfuncs")
+)
 
+_CALLS_IN_FLIGHT: Final = 4  # `run`, `exchange`, `poll` and `ping`
 
 _BYTES_OF_A_CALL: Final = 4 * PIECE_SIZE
 
@@ -150,8 +159,9 @@ class _PipeEnd:
                     self._arriving = None
 
 
-class EffactorHost(_PipeEnd):
-    """The Ray actor that serves as a host. Ray's own tools show this class name to users."""
+@final
+class _HostEnd(_PipeEnd):
+    """The host's end of the pipe. Use it only on the host's event loop."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -179,34 +189,67 @@ class EffactorHost(_PipeEnd):
         await self._needs_call.wait()
         return next(self._numbers), self._take_parts()
 
-    async def ping(self) -> None:
+
+class EffactorHost:
+    """The Ray actor that serves as a host. Ray's own tools show this class name to users.
+
+    Ray calls each method in one of its threads. Once the pipe has closed, `exchange` and `poll`
+    return None.
+    """
+
+    def __init__(self) -> None:
+        # On SIGTERM, Ray would take no more calls, but wait for `run` forever. Only the main thread
+        # may set a handler, and Ray does not promise to call us there.
+        if sys.platform != "win32" and threading.current_thread() is threading.main_thread():
+            ignore_signals()
+        self._pipe = _HostEnd()
+        self._loop = asyncio.new_event_loop()
+        self._closed: futures.Future[Any] = futures.Future()
+
+    def exchange(self, parts: list[_Part]) -> _NumberedParts | None:
+        return self._on_loop(self._pipe.exchange(parts))
+
+    def poll(self) -> _NumberedParts | None:
+        return self._on_loop(self._pipe.poll())
+
+    def ping(self) -> None:
         """Do nothing. The result shows that Ray has started the host."""
 
-    async def run(self, grace_period: float) -> None:
-        """Serve as a host until the pipe closes, and then run the exit hooks."""
+    def run(self) -> None:
+        """Serve as a host until the pipe closes or a handler exits, and then end as Python does."""
+        # Ray's threads are daemons. The threads that a handler starts would inherit that, and
+        # would not be joined.
+        thread = threading.Thread(target=self._main, name="effactor-host", daemon=False)
+        thread.start()
+        thread.join()
+
+    def _on_loop(self, work: Coroutine[Any, Any, _NumberedParts]) -> _NumberedParts | None:
+        try:
+            call = asyncio.run_coroutine_threadsafe(work, self._loop)
+        except RuntimeError:  # the loop is closed
+            work.close()
+            return None
+        futures.wait([call, self._closed], return_when=futures.FIRST_COMPLETED)
+        return None if self._closed.done() else call.result()
+
+    def _main(self) -> None:
         # Imported here, because it needs the optional dependency cloudpickle.
         from effactor_interpreters.hosts.host import run_host
 
-        Thread(target=_exit_after, args=[current_thread(), grace_period], daemon=True).start()
-        await run_host(self)
-        _run_exit_hooks()
+        try:
+            with asyncio.Runner(loop_factory=lambda: self._loop) as runner:
+                try:
+                    runner.run(run_host(self._pipe))
+                finally:
+                    # Close the pipe before the runner cancels the remaining tasks, so that no
+                    # replies are sent after a handler has called `sys.exit`.
+                    self._closed.set_result(None)
+        finally:
+            _join_threads_and_run_exit_hooks()
 
 
-def _exit_after(loop_thread: Thread, grace_period: float) -> None:
-    # `sys.exit` in a handler ends only the event loop's thread, and Ray does not notice. So we wait
-    # for that thread, and then exit the process ourselves.
-    # We have observed this with Ray 2.61. This function can be removed once Ray ends the actor
-    # itself. Ray's own `exit_actor` avoids `SystemExit` for the same reason:
-    # https://github.com/ray-project/ray/blob/ray-2.61.0/python/ray/actor.py
-    loop_thread.join()
-    try:
-        faulthandler.dump_traceback_later(grace_period, exit=True, file=sys.__stderr__ or 2)
-        _run_exit_hooks()
-    finally:
-        os._exit(1)
-
-
-def _run_exit_hooks() -> None:
+def _join_threads_and_run_exit_hooks() -> None:
+    vars(threading)["_shutdown"]()  # this also lets each executor finish its queue
     # Skip Ray's own exit hook, which would disconnect before `EffactorHost.run` could reply. This
     # can be removed if Ray stops registering that hook:
     # https://github.com/ray-project/ray/blob/ray-2.61.0/python/ray/_private/worker.py
@@ -224,7 +267,7 @@ class _RayActorHost(_PipeEnd):
     *ray* and *actor* are typed as `Any`, because Ray's annotations do not cover them.
     """
 
-    def __init__(self, ray: Any, actor: Any, grace_period: float) -> None:
+    def __init__(self, ray: Any, actor: Any) -> None:
         super().__init__()
         self._ray = ray
         self._actor = actor
@@ -232,18 +275,26 @@ class _RayActorHost(_PipeEnd):
         self._has_ended = asyncio.Event()
         self._early_results: dict[int, list[_Part]] = {}
         self._next_number = 0
-        jobs = actor.run.remote(grace_period), self._exchange(), self._poll(), self._watch()
+        jobs = actor.run.remote(), self._exchange(), self._poll(), self._watch()
         self._jobs: list[asyncio.Future[None]] = [asyncio.ensure_future(job) for job in jobs]
         for job in self._jobs:
             job.add_done_callback(self._job_ended)
 
     async def _exchange(self) -> None:
         while await self._needs_call.wait() and self._ray.is_initialized():
-            self._receive_in_order(await self._actor.exchange.remote(self._take_parts()))
+            await self._receive_result(self._actor.exchange.remote(self._take_parts()))
 
     async def _poll(self) -> None:
         while self._ray.is_initialized():
-            self._receive_in_order(await self._actor.poll.remote())
+            await self._receive_result(self._actor.poll.remote())
+
+    async def _receive_result(self, call: Awaitable[_NumberedParts | None]) -> None:
+        result = await call
+        if result is not None:
+            self._receive_in_order(result)
+            return
+        self._incoming.put_nowait(None)
+        await self._has_ended.wait()  # the host still joins its threads and runs its exit hooks
 
     def _receive_in_order(self, result: _NumberedParts) -> None:
         number, parts = result
@@ -301,11 +352,13 @@ class RayHosts(Hosts):
     Args:
         size: The largest number of hosts; at least 1.
         start_timeout: Seconds that Ray may take to start a host; more than 0. After that, `spawn`
-            fails, and names the resources that were not found.
+            fails, and names the resources that were not found. If the host was to replace a lost
+            one, its actors go to the hosts that are still running.
         grace_period: As for `ProcessHosts`.
         handler_timeout: As for `ProcessHosts`.
         **ray_options: Ray's options for each host, such as `num_gpus`, `resources` or
             `runtime_env`. The defaults are `num_cpus=1` and `scheduling_strategy="SPREAD"`.
+            Errors do not show the values of `runtime_env`.
 
     Raises:
         ValueError: A number is out of range, Ray does not know an option, or the option would
@@ -329,8 +382,12 @@ class RayHosts(Hosts):
                     f"RayHosts: leave out {name}={value!r}; a system owns and supervises its hosts"
                 )
         self._ray = import_optional("RayHosts", "ray", "Ray", "ray")
-        self._options = {"num_cpus": 1, "scheduling_strategy": "SPREAD", **ray_options}
-        self._class = self._ray.remote(**self._options, max_restarts=0)(EffactorHost)
+        options = {"num_cpus": 1, "scheduling_strategy": "SPREAD", **ray_options}
+        self._runtime_env = options.get("runtime_env")
+        self._needs = {name: value for name, value in options.items() if name != "runtime_env"}
+        with hiding_values_of(self._runtime_env):
+            remote = self._ray.remote(**options, max_restarts=0, max_concurrency=_CALLS_IN_FLIGHT)
+            self._class = remote(EffactorHost)
 
     @override
     def _placement(self, system: System) -> Placement:
@@ -346,12 +403,13 @@ class RayHosts(Hosts):
         """Start one Ray actor. The system calls this."""
         if not self._ray.is_initialized():
             raise RuntimeError("RayHosts needs a cluster: call ray.init() before the first spawn")
-        # Check that `atexit` has the private function that the host needs. We check in this
+        # Check that Python has the private functions that the host needs. We check in this
         # process, so that the user sees the error. The result also holds for the host, because Ray
         # requires the same Python version on every node.
-        _ATEXIT.check()
-        actor = self._class.remote()
-        host = _RayActorHost(self._ray, actor, self.grace_period)
+        _EXIT_FUNCTIONS.check()
+        with hiding_values_of(self._runtime_env):
+            actor = self._class.remote()
+        host = _RayActorHost(self._ray, actor)
         try:
             await asyncio.wait_for(actor.ping.remote(), self._timeout)
         except BaseException as error:
@@ -359,8 +417,14 @@ class RayHosts(Hosts):
             if isinstance(error, TimeoutError) and self._ray.is_initialized():
                 raise TimeoutError(  # Ray itself would wait for resources forever
                     f"RayHosts: no host has started in {self._timeout:g} s; it needs "
-                    f"{self._options}, and the cluster has {self._ray.available_resources()} free; "
+                    f"{self._needs}, and the cluster has {self._ray.available_resources()} free; "
                     "add nodes, ask for less or for fewer hosts, or raise start_timeout"
+                ) from None
+            if isinstance(error, self._ray.exceptions.RuntimeEnvSetupError):
+                # Ray's text has the output of tools such as pip, which quote values in any form.
+                raise self._ray.exceptions.RuntimeEnvSetupError(
+                    "RayHosts: the reason may show values of runtime_env, so read it in Ray's "
+                    "logs on the node: runtime_env_agent.log and runtime_env_setup-*.log"
                 ) from None
             # This is a `RayActorError`: the Ray actor died, but not because its constructor failed.
             if getattr(error, "actor_init_failed", None) is False:
