@@ -106,7 +106,8 @@ class ScriptChoice:
     def on_system_created(self) -> None:
         """Prefer the imported copy if its code is creating the system.
 
-        If it does that for a coroutine of `__main__`, the system is still that of `__main__`.
+        If it does that for a coroutine of `__main__`, the system is still that of `__main__`. A
+        system that is created at the top of a module belongs to that module, whoever imports it.
         """
         name = second_copy_of_script()
         frame: FrameType | None = None if name is None else sys._getframe()  # pyright: ignore[reportPrivateUsage]
@@ -116,7 +117,7 @@ class ScriptChoice:
                 self.prefers_import = False
                 return
             self.prefers_import |= module == name
-            frame = frame.f_back
+            frame = None if frame.f_code.co_name == "<module>" else frame.f_back
 
     def on_workflows_listed(self, modules: Collection[str]) -> None:
         """Prefer the copy that is among the *modules* of the system's workflows, if one is."""

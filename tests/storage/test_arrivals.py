@@ -3,6 +3,7 @@
 import logging
 
 import pytest
+from arrivals.digests import collisions_in
 from arrivals.routes import STORE, check_arrivals, durable_runs, inboxes
 from arrivals.samples import samples
 from effort import SEED, sample
@@ -15,6 +16,13 @@ async def test_a_few_values_arrive_from_the_format_of_stores():
 @pytest.mark.search
 async def test_values_arrive_from_the_format_of_stores():
     await check_arrivals(STORE, samples(range(SEED, SEED + sample(gate=400, campaign=2000))))
+
+
+@pytest.mark.search
+def test_unequal_values_have_different_digests():
+    drawn = samples(range(SEED, SEED + sample(gate=300, campaign=2000)), others=6)
+    faults = [fault for each in drawn for fault in collisions_in(each)]
+    assert sorted(faults, key=lambda fault: len(fault.sample.source))[:3] == []
 
 
 @pytest.mark.search

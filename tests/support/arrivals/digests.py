@@ -1,10 +1,12 @@
 """Find unequal values of a generated type that have the same digest."""
 
 import copy
+import dataclasses
 from collections.abc import Mapping
 from enum import Enum
 from itertools import combinations
 
+import attrs
 import pydantic
 from arrivals.oracle import parts_of
 from arrivals.routes import Fault
@@ -33,6 +35,16 @@ def are_twins(first, second):
     return is_unlisted(first) and first.value == second.value
 
 
+def compared_parts_of(value):
+    if isinstance(value, Mapping):
+        return list(value.items())
+    if dataclasses.is_dataclass(value):
+        return [getattr(value, field.name) for field in dataclasses.fields(value) if field.compare]
+    if attrs.has(type(value)):
+        return [getattr(value, field.name) for field in attrs.fields(type(value)) if field.eq]
+    return parts_of(value)
+
+
 def differ_only_in(is_excused, first, second):
     """Return whether the values are equal, but for pairs of parts for which *is_excused* holds."""
     if first == second:
@@ -40,11 +52,8 @@ def differ_only_in(is_excused, first, second):
     # The type arguments of a model take no part in equality.
     if type(first).__name__.partition("[")[0] != type(second).__name__.partition("[")[0]:
         return False
-    firsts = parts_of(first)
-    seconds = parts_of(second)
-    if isinstance(first, Mapping):
-        firsts = list(first.items())
-        seconds = list(second.items())
+    firsts = compared_parts_of(first)
+    seconds = compared_parts_of(second)
     if firsts == seconds:  # they have no parts, or differ in something else
         return is_excused(first, second)
     if len(firsts) != len(seconds):
