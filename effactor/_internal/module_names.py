@@ -110,7 +110,7 @@ class ScriptChoice:
         system that is created at the top of a module belongs to that module, whoever imports it.
         """
         name = second_copy_of_script()
-        frame: FrameType | None = None if name is None else sys._getframe()  # pyright: ignore[reportPrivateUsage]
+        frame: FrameType | None = None if name is None else sys._getframe()
         while frame is not None:
             module = frame.f_globals.get("__name__")
             if module == "__main__" and frame.f_code.co_flags & CO_COROUTINE:
