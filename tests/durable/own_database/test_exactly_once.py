@@ -26,6 +26,7 @@ from durable.own_database.banks import (
     on_postgres,
     opened,
 )
+from durable.performing.payees import Payee
 from faulty_network import FaultyNetwork
 from lives import as_main, life, process
 from postgres_node import PASSWORD, USER, PostgresNode
@@ -204,6 +205,26 @@ async def test_inside_of_a_step_a_retry_commits_once_and_a_second_call_is_refuse
     with pytest.raises(RunStuck, match=r"calls this @\w+ twice"):
         await life(free_call(deposit_twice), path=journal)
     assert await bank.cents() == 1
+
+
+@pytest.mark.parametrize("url", SQLITE, indirect=True)
+async def test_a_call_with_another_unlisted_member_is_no_retry(bank: Bank, journal: Path) -> None:
+    def lose_answer(_: Session) -> None:
+        raise ConnectionError
+
+    def deposit(session: Session, _payee: Payee) -> int:
+        at_commit(session, "after_commit", lose_answer)
+        return add(session)
+
+    step = bank.transaction(deposit)
+
+    async def deposit_for_both() -> None:
+        with pytest.raises(ConnectionError):
+            await in_a_system(step(Payee("ada")))
+        await in_a_system(step(Payee("bob")))
+
+    with pytest.raises(RunStuck, match=r"calls this @\w+ twice"):
+        await life(free_call(deposit_for_both), path=journal)
 
 
 async def test_a_retry_finds_the_commit_of_an_attempt_that_has_timed_out(

@@ -28,6 +28,7 @@ from effactor import (
 from effactor.agents import AgentActor, Task
 from effactor.errors import RunStuck
 from effactor.programs import checkpoint, step_key
+from effactor.testing import crash_sweep
 
 each_kind = pytest.mark.parametrize("kind", ARGUMENTS)
 
@@ -123,6 +124,20 @@ async def test_calls_keep_their_keys_after_the_workflow_has_rejected_the_result(
     async with process(main) as durable:
         assert await durable.run(main(), id="r") == ["bob"]
     assert BANK.payees_by_key() == [["ada"], ["bob", "bob"]]
+
+
+async def pay_three():
+    return await asyncio.gather(*map(pay, ["ada", "bob", "eve"]))
+
+
+@pytest.mark.search
+def test_each_payee_has_one_key_after_a_crash_at_any_point():
+    def has_one_key_each():
+        names = ["".join(set(names)) for names in BANK.payees_by_key()]
+        assert sorted(names) == ["ada", "bob", "eve"]
+
+    main = as_main(free_call(pay_three))
+    assert crash_sweep(main(), has_one_key_each, setup=BANK.reset, max_downtime=0, cancel=False).ok
 
 
 class Clerk(Actor[str]):
