@@ -100,11 +100,11 @@ _hides_text: ContextVar[bool | None] = ContextVar("effactor_hides_text", default
 """True inside `hiding_text`, False inside `showing_text`, and None outside of both."""
 
 
-on_outline: ContextVar[Callable[[str, str], None] | None] = ContextVar(
+on_outline: ContextVar[Callable[[str, Callable[[], str]], None] | None] = ContextVar(
     "effactor_on_outline", default=None
 )
-"""Gets each outline, and the text with values for which it stands. A durable run's replay sets it,
-to recognize such texts in its journal, and so does a step of a run of format 6.
+"""Gets each outline, and a function that writes the text with values for which it stands. A durable
+run sets it, to recognize such texts in its journal, and so does a step of a run of format 6.
 """
 
 
@@ -295,7 +295,7 @@ def noted_outline(outline: str, with_values: Callable[[], str]) -> str:
     note = on_outline.get()
     if note is not None and _hides_text.get() is None:
         with showing_text():
-            note(outline, with_values())
+            note(outline, with_values)
     return outline
 
 

@@ -1,5 +1,6 @@
 """`move_to_front` changes the order only for a fiber that was just woken behind others."""
 
+from contextvars import Context
 from typing import Any
 
 import pytest
@@ -12,6 +13,7 @@ class NamedFiber:
     def __init__(self, name: str, turns: list[str]) -> None:
         self._name = name
         self._turns = turns
+        self.context = Context()
 
     def turn(self) -> None:
         self._turns.append(self._name)

@@ -1,19 +1,22 @@
-"""A timeout never takes the result of a step that has already ended.
+"""A timeout never takes the result of a step that has already ended, and few steps begin after it.
 
 Steps take items and locks while the event loop is blocked across their deadlines. The oracle is
-that each step delivers what it has taken by then, and that no other step delivers anything.
+that each step delivers what it has taken by then, and that no other step delivers anything. It
+also knows exactly which further steps begin after the deadline.
 """
 
 import asyncio
 import queue
 import random
 import time
+from collections.abc import Callable
 from functools import partial
+from typing import NamedTuple
 
 import pytest
 from effort import sample, seeds
 from waiting import TIMEOUT, block_until
-from worlds import Live
+from worlds import Live, LiveQueued
 
 from effactor import (
     Actor,
@@ -26,14 +29,17 @@ from effactor import (
     free_ask,
     free_call,
     free_sleep,
+    free_tell,
     free_thread,
     gather,
     program,
     pure,
     race,
 )
+from effactor.coordination import Queue
 from effactor.interpreters import explore
 from effactor.programs import never, scoped
+from effactor.streams import stream_of
 from effactor_interpreters.fibers import timeouts
 
 DEADLINE = 1000  # seconds of a fake clock
@@ -66,6 +72,9 @@ class Slot:
         self.has_thread = False
         self.has_thread_begun = False
         self.is_delivered = False
+        self.can_end = is_fed
+        self.late_steps = []
+        self.allowed_late_steps = []
 
     def take_in_thread(self):
         self.has_thread_begun = True
@@ -149,7 +158,7 @@ SURROUNDINGS = {
     "a scope": lambda inner: scoped(inner.fork().bind(lambda fork: fork.join())),
     "a cleanup": lambda inner: inner.ensure(free_call(list)),
     "a race with never": lambda inner: race(inner, never()),
-    "further branches": lambda inner: inner.then(gather([pure(1), free_call(list).timeout(1)])),
+    "further branches": lambda inner: inner.then(gather([pure(1), pure(2).timeout(1)])),
 }
 
 
@@ -260,9 +269,105 @@ def test_a_plain_ask_times_out_only_if_its_thread_still_runs(is_fed):
     assert type(Live().run(body)) is (Succeeded if is_fed else FailedWith)
 
 
-async def random_workflow(system, draw, slots, depth):
+class Recorder(Actor):
+    def on_receive(self, note):
+        note()
+
+
+@program
+def forever(iteration):
+    while True:
+        yield from iteration
+
+
+@program
+def with_finally(body, cleanup):
+    try:
+        yield from body
+    finally:
+        yield from cleanup
+
+
+@program
+def after_a_join(step):
+    fork = yield from pure(None).fork()
+    yield from fork.join()
+    yield from step
+
+
+class Sequel(NamedTuple):
+    """What follows a step that has its result at the deadline. *build* gets a further step."""
+
+    build: Callable
+    late_steps: int
+    can_end: bool = False
+
+
+SEQUELS = {
+    "nothing": Sequel(lambda step: pure(None), 0, can_end=True),
+    "a step": Sequel(lambda step: step, 1, can_end=True),
+    "two steps": Sequel(lambda step: step.then(step), 2, can_end=True),
+    "a finally": Sequel(lambda step: with_finally(pure(None), step), 1, can_end=True),
+    "a finally after a sleep": Sequel(lambda step: with_finally(free_sleep(0), step), 1),
+    "a cleanup": Sequel(lambda step: never().ensure(step.then(step)), 2),
+    "a cleanup with branches": Sequel(lambda step: never().ensure(gather([step, step])), 2),
+    "a cleanup of a new branch": Sequel(lambda step: gather([step.ensure(step)]), 1),
+    "a gather": Sequel(lambda step: gather([step, step]), 0),
+    "a timeout": Sequel(lambda step: step.timeout(DEADLINE), 0),
+    "a step after a gather": Sequel(lambda step: gather([pure(None)]).then(step), 0),
+    "a step after a timeout": Sequel(lambda step: pure(None).timeout(1).then(step), 0),
+    "a step after a new fork": Sequel(after_a_join, 0),
+    "a loop of timeouts": Sequel(lambda step: forever(step.timeout(DEADLINE)), 0),
+    "a loop": Sequel(lambda step: forever(step.then(gather([pure(None)]))), 1),
+    "an uninterruptible step": Sequel(lambda step: gather([step.uninterruptible()]), 0),
+    "a resource": Sequel(lambda step: gather([bracket(step, pure, lambda _: step)]), 0),
+    "a stream": Sequel(lambda step: stream_of(range(9)).traverse(lambda _: step, 4).to_list(), 0),
+    "nested streams": Sequel(
+        lambda step: (
+            stream_of(range(3))
+            .traverse(lambda _: stream_of(range(3)).traverse(lambda _: step, 2).to_list(), 2)
+            .to_list()
+        ),
+        0,
+    ),
+}
+
+
+async def late_call(system, slot):
+    return free_call(slot.late_steps.append, "late")
+
+
+async def late_tell(system, slot):
+    return free_tell(await system.spawn(Recorder), partial(slot.late_steps.append, "late"))
+
+
+async def with_sequel(system, slot, workflow, sequel, late_step):
+    slot.can_end = slot.is_fed and sequel.can_end
+    slot.allowed_late_steps = ["late"] * sequel.late_steps * slot.is_fed
+    return workflow.then(sequel.build(await late_step(system, slot)))
+
+
+@pytest.mark.parametrize("late_step", [late_call, late_tell])
+@pytest.mark.parametrize("sequel", SEQUELS.values(), ids=SEQUELS)
+def test_a_branch_begins_steps_until_it_next_waits_and_then_only_cleanups_do(sequel, late_step):
+    slot = Slot(is_fed=True)
+
+    async def body(system):
+        workflow = await with_sequel(system, slot, await call(system, slot), sequel, late_step)
+        return await outcome_after_a_block(system, workflow.timeout(DEADLINE), [slot])
+
+    outcome = Live().run(body)
+    assert slot.late_steps == slot.allowed_late_steps
+    assert isinstance(outcome, Succeeded) == sequel.can_end
+
+
+async def random_workflow(system, draw, slots, depth, sequels):
+    surroundings = draw.choices(list(SURROUNDINGS), k=draw.randrange(3))
+    if "a fork" in surroundings:
+        # A fork outlives the timeout, and would then rightly begin the steps that were held.
+        sequels = [sequel for sequel in sequels if sequel.can_end]
     if depth and draw.random() < 0.5:
-        parts = [await random_workflow(system, draw, slots, depth - 1) for _ in range(2)]
+        parts = [await random_workflow(system, draw, slots, depth - 1, sequels) for _ in range(2)]
         workflow = gather([part.attempt() for part in parts])
     else:
         slot = Slot(is_fed=draw.random() < 0.7)
@@ -270,19 +375,21 @@ async def random_workflow(system, draw, slots, depth):
         # A timeout would wait for ever for a thread without an item.
         step = draw.choice(STEPS if slot.is_fed else ON_THE_LOOP)
         workflow = (await step(system, slot)).map(slot.deliver)
-    for surround in draw.choices(list(SURROUNDINGS.values()), k=draw.randrange(3)):
-        workflow = surround(workflow)
+        sequel = draw.choice([SEQUELS["nothing"], draw.choice(sequels)])
+        late_step = draw.choice([late_call, late_tell])
+        workflow = await with_sequel(system, slot, workflow, sequel, late_step)
+    for name in surroundings:
+        workflow = SURROUNDINGS[name](workflow)
     return workflow
 
 
-async def check_random_workflow(system, seed):
-    slots = []
-    workflow = await random_workflow(system, random.Random(seed), slots, depth=3)
+async def check_random_workflow(system, seed, slots):
+    workflow = await random_workflow(system, random.Random(seed), slots, 3, [*SEQUELS.values()])
     outcome = await outcome_after_a_block(system, workflow.timeout(DEADLINE), slots)
     fed = [slot.is_fed for slot in slots]
     assert [slot.is_delivered for slot in slots] == fed, seed
     assert not any(slot.lock.locked() for slot in slots if slot.is_fed), seed
-    assert isinstance(outcome, Succeeded) or not all(fed), seed
+    assert isinstance(outcome, Succeeded) or not all(slot.can_end for slot in slots), seed
     for slot in slots:
         slot.items.put_nowait("late")  # lets the handlers end
 
@@ -290,7 +397,73 @@ async def check_random_workflow(system, seed):
 @pytest.mark.search
 def test_each_step_delivers_what_it_has_taken_by_its_deadline():
     for seed in seeds(sample(gate=60, campaign=400)):
-        Live().run(partial(check_random_workflow, seed=seed))
+        slots = []
+        Live().run(partial(check_random_workflow, seed=seed, slots=slots))
+        begun = [slot.late_steps for slot in slots]
+        assert begun == [slot.allowed_late_steps for slot in slots], seed
+
+
+def test_the_finally_around_a_late_ask_hands_the_job_on_although_the_reply_is_ready():
+    handed_on = []
+
+    async def body(system):
+        ref = await system.spawn(Recorder)
+        # The earlier tell keeps the ask from being answered at once.
+        asking = free_tell(await system.spawn(Recorder), list).then(free_ask(ref, list))
+        sequel = with_finally(asking, free_tell(ref, partial(handed_on.append, "job")))
+        await try_step(system, call, lambda inner: inner.then(sequel))
+
+    LiveQueued().run(body)
+    assert handed_on == ["job"]
+
+
+def test_a_branch_hands_on_the_results_of_two_forks_that_have_them_at_the_deadline():
+    slots = [Slot(is_fed=True), Slot(is_fed=True)]
+    handed_on = []
+
+    @program
+    def workflow():
+        first = yield from free_call(slots[0].items.get).fork()
+        second = yield from free_call(slots[1].items.get).fork()
+        for fork in (first, second):
+            yield from free_call(handed_on.append, (yield from fork.join()))
+
+    Live().run(lambda system: outcome_after_a_block(system, workflow().timeout(DEADLINE), slots))
+    assert handed_on == ["item", "item"]
+
+
+def test_a_new_branch_leaves_the_item_of_a_queue():
+    async def body(system):
+        jobs = Queue()
+        await system.run_free(jobs.put("job"))
+        await try_step(system, call, lambda inner: inner.then(gather([jobs.get(), never()])))
+        return await system.run_free(jobs.size())
+
+    assert Live().run(body) == 1
+
+
+def test_a_fork_that_outlives_the_timeout_begins_its_held_step_afterwards():
+    slot = Slot(is_fed=True)
+    forks = []
+
+    async def body(system):
+        forking = free_call(str, "done").fork().map(forks.append).then(never())
+        timed = free_call(slot.items.get).then(forking).timeout(DEADLINE).attempt()
+        return await outcome_after_a_block(system, timed.bind(lambda _: forks[0].join()), [slot])
+
+    assert Live().run(body) == Succeeded("done")
+
+
+def test_a_forked_tell_of_a_new_fork_is_sent_although_the_timeout_ends_its_scope():
+    slot = Slot(is_fed=True)
+
+    async def body(system):
+        sequel = scoped((await late_tell(system, slot)).fork().then(never()))
+        workflow = free_call(slot.items.get).then(sequel).timeout(DEADLINE)
+        await outcome_after_a_block(system, workflow, [slot])
+
+    Live().run(body)
+    assert slot.late_steps == ["late"]
 
 
 def take_at_the_deadline(sim):

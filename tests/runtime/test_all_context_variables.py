@@ -356,10 +356,11 @@ def test_internal_and_task_bound_variables_reach_no_actor(
     world: World, variable: ContextVar[Any]
 ) -> None:
     async def body(_: ActorSystem) -> None:
-        variable.set("of the sender")
+        token = variable.set("of the sender")
         async with ActorSystem(propagate=True) as system:
             ref = await system.spawn(Runner)
             assert await ref.ask(variable.get) != "of the sender"
+            variable.reset(token)  # the shutdown asks anyio, which reads the variable of sniffio
 
     world.run(body)
 
@@ -383,19 +384,6 @@ def test_the_key_of_a_message_is_in_its_program_and_not_in_what_that_asks(world:
         assert own == "m-1"
         assert of_other != "m-1"
         assert await ref.ask(key) != "m-1"
-
-    run(world, body, propagate=True)
-
-
-@in_one_of_each
-def test_internal_variables_are_shared_between_a_program_and_its_branches(world: World) -> None:
-    @program
-    def parent() -> Do[Any, Any]:
-        yield from gather([free_sleep(1).map(lambda _: INTERNAL.set("branch's"))])
-        return INTERNAL.get()
-
-    async def body(system: ActorSystem) -> None:
-        assert await system.run_free(parent()) == "branch's"
 
     run(world, body, propagate=True)
 

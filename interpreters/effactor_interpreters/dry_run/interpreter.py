@@ -118,12 +118,12 @@ def dry_run(
     # handle itself.
     handled: Program[Any, Any, Any] = Handle(in_rounds(program), ((Effect, operations.perform),))
     sections = Sections(recorder.records)
-    fiber = ShapeFiber.root(operations.table(), recorder, sections)
     watcher = DiscardWatcher(is_durable=False)
     watching = on_build.set(watcher.on_node_built)
     listing = call_lister.set(operations.list_call)
     try:
         with FiberWatcher():
+            fiber = ShapeFiber.root(operations.table(), recorder, sections)  # copies the context
             outcome = recorder.run(fiber, handled)
     except Abandoned as abandoned:
         error = abandoned.error

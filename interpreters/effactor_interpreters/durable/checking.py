@@ -273,7 +273,7 @@ def _newly_overdue(machine: Machine, stored: StoredTimers, now: float) -> list[R
     for timer in machine.timers.due_by(now):
         if old_due <= timer.due + _ROUNDING:
             old_due = next(old_due_times)
-        elif not timer.is_outdated:
+        elif not timer.is_outdated and not timer.waits_for_losers():
             timers.append(timer)
     return timers
 

@@ -6,6 +6,7 @@ caller performs only the operations. It needs no timers of its own: each timeout
 
 import math
 from collections.abc import Callable, Mapping
+from contextvars import copy_context
 from functools import partial
 from types import SimpleNamespace
 from typing import Any, Generic, NamedTuple, cast, override
@@ -325,7 +326,7 @@ class _Stepper(VirtualOwner):
             if isinstance(outcome, Succeeded):
                 # Queue the callback behind the ready fibers, so that a timeout cannot fire before
                 # its program has started.
-                self.wake(cast("Fiber", SimpleNamespace(turn=callback)))
+                self.wake(cast("Fiber", SimpleNamespace(turn=callback, context=copy_context())))
 
         request = Request(self, Sleep(seconds), settle)
         self.announce(request)
@@ -368,7 +369,7 @@ class Stepping(Generic[A, E]):  # noqa: UP046
             table = requesting_table(_AskTimeouts().table())
         self._fiber = new_fiber(table, self._stepper)
         self._fiber.branch = branch
-        self._stepper.run_until_waiting(partial(self._fiber.start, program))
+        self._stepper.run_until_waiting(partial(self._stepper.run_first, self._fiber, program))
 
     @property
     def outcome(self) -> Exit[A, E] | None:

@@ -18,11 +18,11 @@ Begin with `ENGINE` of `synchronous.py`, which has the nodes that mean the same 
 
 **The owner** says when fibers run and what time it is. It implements `FiberOwner`.
 
-**The loop** calls `fiber.start(program)`, and then runs woken fibers and timers until the fiber has
-an `outcome`, which is an `Exit`. If nothing is left to run before that, the program is deadlocked.
-It then calls `fiber.abandon()`, which closes what is still open. `VirtualOwner.run` of
-`synchronous.py` is such a loop. `run_free` beside it shows how to turn the outcome into a result,
-and how to begin the next round of a program that returns `Again`.
+**The loop** calls `fiber.start(program)` in `fiber.context`, and then runs woken fibers and timers
+until the fiber has an `outcome`, which is an `Exit`. If nothing is left to run before that, the
+program is deadlocked. It then calls `fiber.abandon()`, which closes what is still open.
+`VirtualOwner.run` of `synchronous.py` is such a loop. `run_free` beside it shows how to turn the
+outcome into a result, and how to begin the next round of a program that returns `Again`.
 
 The engine uses nothing else of an owner. A function of your own table may need more: it then takes
 a `Fiber[YourOwner]`, as the runtime's functions take a `Fiber[Sender]`.
@@ -54,7 +54,7 @@ class FiberOwner(Protocol):
         """
 
     def run_fiber(self, fiber: Fiber, /) -> None:
-        """Call `fiber.turn()` now, in whatever context the owner's programs run."""
+        """Call `fiber.turn()` now, in `fiber.context`."""
 
     def out_of_fuel(self, fiber: Fiber, /) -> bool:
         """Decide about a fiber that has evaluated `FUEL` nodes without waiting.

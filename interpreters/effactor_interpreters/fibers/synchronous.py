@@ -122,7 +122,7 @@ class VirtualOwner:
 
     def run_first(self, fiber: Fiber, program: AnyProgram) -> None:
         """Start *program* in *fiber*, and run it until it first waits."""
-        fiber.start(program)
+        fiber.context.run(fiber.start, program)
 
     def on_deadlock(self, deadlock: Deadlock) -> Never:
         """End the run, because its program can never continue."""
@@ -161,7 +161,7 @@ class VirtualOwner:
         self._ready.append(fiber)
 
     def run_fiber(self, fiber: Fiber) -> None:
-        fiber.turn()
+        fiber.context.run(fiber.turn)
 
     def out_of_fuel(self, fiber: Fiber) -> bool:
         """If other fibers are ready, queue the long-running *fiber* behind them and return True."""

@@ -2,6 +2,7 @@
 
 from collections.abc import AsyncGenerator
 from contextlib import asynccontextmanager, closing
+from contextvars import copy_context
 from typing import Any
 
 import pytest
@@ -322,6 +323,7 @@ async def test_a_replay_keeps_the_stored_time_of_a_repair() -> None:
 @simulated
 async def test_a_replay_leaves_no_trace_in_the_context_that_steps_inherit() -> None:
     async with machine_of(free_call(int)) as machine:
-        before = dict(machine.context)
+        before = dict(copy_context())
         list(machine.replay())
-        assert dict(machine.context) == before
+        [step] = machine.take_steps()
+        assert dict(machine.context_of_step(step.position)) == before

@@ -9,6 +9,10 @@ When a stuck run continues, each open timeout restarts. Sleeps and pauses keep t
 timeouts directly around a step also restart after it has waited for a thread: see
 `sql.thread_turns`.
 
+A decided race is a result. So a due timeout is *deferred* while its program only waits for the
+losers of races that were open when it first came due. Nothing of that is stored: a machine that has
+replayed the run finds the timeout due, and defers it again.
+
 Rejected:
 
 * Stored due times. A `timeout(1)` that is moved from a step to the whole program, as
@@ -24,10 +28,12 @@ from itertools import count
 from typing import TYPE_CHECKING, NamedTuple, final
 
 from effactor_interpreters.durable.records.events import RunWait, TimeoutRank
+from effactor_interpreters.fibers.ended_steps import groups_inside, only_ending_waits
 from effactor_interpreters.fibers.frames import continues_with_attempt
 
 if TYPE_CHECKING:
     from effactor_interpreters.fibers.fiber import Fiber
+    from effactor_interpreters.fibers.parallel import BranchGroup
 
 
 @final
@@ -46,6 +52,8 @@ class RunTimer:
         timers: The timers of its run.
         is_outdated: Whether it is the sleep of a `free_cron` whose expression has since changed.
         paused: The fiber that waits for it, if it is the pause of a schedule.
+        program: The fiber that it limits, if it is a timeout.
+        groups_when_due: The groups of branches that were open in that fiber when it was first due.
     """
 
     key: str
@@ -57,6 +65,16 @@ class RunTimer:
     timers: RunTimers
     is_outdated: bool = False
     paused: Fiber | None = None
+    program: Fiber | None = None
+    groups_when_due: set[BranchGroup] | None = None
+
+    def waits_for_losers(self) -> bool:
+        """Return whether it is a timeout that must not fire yet, although it is due."""
+        if self.program is None:
+            return False
+        if self.groups_when_due is None:
+            self.groups_when_due = groups_inside(self.program)
+        return bool(only_ending_waits(self.program, self.groups_when_due))
 
     @property
     def is_backoff(self) -> bool:
@@ -94,6 +112,7 @@ class RunTimers:
         # Entries of closed or rescheduled timers stay in the heap until they reach the top.
         self._heap: list[_Queued] = []
         self._order = count()
+        self.deferred: list[RunTimer] = []  # the timeouts that `defer` has taken out of the heap
 
     def __iter__(self) -> Iterator[RunTimer]:
         return iter(self._open.values())
@@ -134,6 +153,7 @@ class RunTimers:
         for timer in self:
             if timer.is_timeout and timer.due < math.inf:
                 timer.due = now + timer.seconds
+                timer.groups_when_due = None
         self._heap = [queued._replace(due=queued.timer.due) for queued in self._heap]
         heapq.heapify(self._heap)
 
@@ -157,6 +177,18 @@ class RunTimers:
         for timer in self._timeouts.get(position, ()):
             timer.due = now + timer.seconds
             self._queue(timer)
+
+    def defer(self, timeout: RunTimer) -> None:
+        """Treat *timeout* as not due until `end_deferrals`."""
+        self._heap = [queued for queued in self._heap if queued.timer is not timeout]
+        heapq.heapify(self._heap)
+        self.deferred.append(timeout)
+
+    def end_deferrals(self) -> None:
+        """Make the deferred timeouts due again, because their programs may have continued."""
+        for timeout in self.deferred:
+            self._queue(timeout)
+        self.deferred = []
 
     def _is_current(self, queued: _Queued) -> bool:
         return self.is_open(queued.timer) and queued.due == queued.timer.due

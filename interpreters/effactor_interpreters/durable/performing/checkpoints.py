@@ -290,9 +290,9 @@ class StepCheckpoints:
             self.refuse_step(OTHER_DIGEST, stop)
         self._may_have_new_keys = False
 
-    def on_outline(self, outline: str, with_values: str) -> None:
+    def on_outline(self, outline: str, with_values: Callable[[], str]) -> None:
         """Remember that an error has written *outline*, if an earlier release wrote otherwise."""
-        if outline != with_values:
+        if outline != with_values():
             self.outlines.append(outline)
 
     async def store(self, checkpoint: CheckpointId, outcome: Exit[Any, Any]) -> Exit[Any, Any]:

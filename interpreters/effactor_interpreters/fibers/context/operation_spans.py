@@ -8,9 +8,9 @@ from effactor.actors._ask_tell_stop import Ask, AskEphemeral
 from effactor.programs._call import Call
 from effactor.programs._names import name_of_function
 from effactor.topics._operations import Publish
-from effactor_interpreters.fibers.context.propagation import CarryingFiber
 from effactor_interpreters.fibers.context.spans import CurrentSpan, Tracer
 from effactor_interpreters.fibers.context.topic_spans import publish_span
+from effactor_interpreters.fibers.context.tracing_fiber import TracingFiber
 from effactor_interpreters.fibers.outcomes import DEFECT, FAILURE, SUSPENDED, OperationFailed
 
 _OPERATIONS_WITH_SPANS: Final = (Ask, AskEphemeral, Call, Publish)
@@ -33,7 +33,7 @@ def _begin_span(tracer: Tracer, operation: Any) -> CurrentSpan:
 def with_spans(table: dict[type[Any], Any], tracer: Tracer) -> dict[type[Any], Any]:
     """Return a copy of an interpreter's *table* that wraps asks, calls and publishes in spans."""
 
-    def perform(operation: object, fiber: CarryingFiber) -> object:
+    def perform(operation: object, fiber: TracingFiber) -> object:
         span = _begin_span(tracer, operation)
         try:
             result = table[type(operation)](operation, fiber)

@@ -1,4 +1,4 @@
-"""Classify context variables, and give handlers and fibers private copies of them.
+"""Classify context variables, and give handlers private copies of them.
 
 Variables are classified by name, so nothing has to be registered. A test checks the names of all
 variables in this project.
@@ -63,6 +63,11 @@ def application_values() -> Carried:
     }
 
 
+def copy_application_values(source: Context, target: Context) -> None:
+    """Set the application's variables of *source* in *target*."""
+    target.run(_set_all, source.copy().run(application_values))
+
+
 def _internal_values(context: Context) -> Carried:
     return {
         variable: value
@@ -113,9 +118,9 @@ def using_values(values: Carried) -> Generator[None]:
 
 @final
 class PrivateContext:
-    """An isolated context for one handler or fiber.
+    """An isolated context for one handler.
 
-    Other code does not see the application variables that the handler or fiber sets.
+    Other code does not see the application variables that the handler sets.
     """
 
     __slots__ = ("_context", "_internal")
@@ -131,10 +136,6 @@ class PrivateContext:
         context = copy_context()
         context.run(_set_all, values)
         return cls(context)
-
-    def for_child(self) -> PrivateContext:
-        """Return a copy of this context for a child fiber."""
-        return PrivateContext(self._context.copy())
 
     def run[A](self, step: Callable[..., A], *arguments: object) -> A:
         """Call *step* in this context, sharing only effactor's own variables with the caller."""

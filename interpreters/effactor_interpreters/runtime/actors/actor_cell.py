@@ -266,7 +266,7 @@ class ActorCell(Cell):
                 program: Program[Any, Any, Any] = work
                 self.handling: object = message
                 try:
-                    work = yield from self.run_program(program)
+                    work = yield from self.run_program(program, is_handler=True)
                     if self.handling is STASHED:
                         work = STASHED
                 finally:
@@ -289,10 +289,17 @@ class ActorCell(Cell):
 
     @override
     @coroutine
-    def run_program(self, program: Program[Any, Any, Any]) -> Steps[Any]:
-        """Run a program on behalf of this actor. Call this only from its handlers or hooks."""
+    def run_program(
+        self, program: Program[Any, Any, Any], *, is_handler: bool = False
+    ) -> Steps[Any]:
         fiber = self.system.new_fiber(self.system.table, self)
-        outcome = timed_program(self, fiber.start, program)
+        if is_handler and not self.system.carrier.carries_all:
+            # Like an `async def` handler, the program works on the actor's own variables. With
+            # `propagate=True`, nothing that it sets may outlast its message.
+            fiber.context = self.variables
+            outcome = timed_program(self, fiber.start, program)
+        else:
+            outcome = fiber.context.run(timed_program, self, fiber.start, program)
         if outcome is None:
             outcome = yield from wait_for_program(ProgramWait(fiber))
         return result_for_caller(self.system, outcome)
@@ -301,12 +308,12 @@ class ActorCell(Cell):
     def run_fiber(self, fiber: Fiber) -> None:
         take_step = partial(timed_program, self)
         if self.system.cells_are_tasks:
-            self.run_outside_handler(take_step, fiber.turn)
+            self.run_outside_handler(fiber.context, take_step, fiber.turn)
         else:
             # We normally identify a message's sender by asyncio's current task. On this Python an
             # actor cannot pose as a task, so set the sender explicitly.
             with acting_as(self):
-                self.run_outside_handler(take_step, fiber.turn)
+                self.run_outside_handler(fiber.context, take_step, fiber.turn)
 
     # ------------------------------------------------------------ as an asyncio task
 

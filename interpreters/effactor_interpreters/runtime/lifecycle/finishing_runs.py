@@ -199,7 +199,7 @@ def _is_open_ended(pending: object, callers: Container[object]) -> bool:
 
 
 def _is_durable_step(run: ProgramRun) -> bool:
-    scope = None if run._variables is None else run._variables.get(current_scope)
+    scope = run.fiber.context.get(current_scope)
     return scope is not None and scope.is_stored
 
 

@@ -293,8 +293,13 @@ class Cell(OwnerInSystem, TurnTaker["System"]):
         """Run the program or awaitable that a handler or hook returned, and return its result."""
         raise NotImplementedError
 
-    def run_program(self, program: Program[Any, Any, Any]) -> GeneratorCoroutine[Any, Any]:
-        """Run a program on behalf of this actor."""
+    def run_program(
+        self, program: Program[Any, Any, Any], *, is_handler: bool = False
+    ) -> GeneratorCoroutine[Any, Any]:
+        """Run a program on behalf of this actor. Call this only from its handlers or hooks.
+
+        *is_handler* says that a handler or hook has returned the program, and not run it.
+        """
         raise NotImplementedError
 
     def run_fiber(self, fiber: Fiber) -> None:

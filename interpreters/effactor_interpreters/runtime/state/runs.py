@@ -4,7 +4,7 @@ import asyncio
 from asyncio import CancelledError
 from collections.abc import Callable, Generator
 from contextlib import suppress
-from contextvars import Context, copy_context
+from contextvars import Context
 from typing import TYPE_CHECKING, Any, Final, override
 
 from effactor._internal.anyio_shield import AnyioShield
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 type Sender = Cell | ProgramRun
 """The sender of a message: an actor or a running program. Plain asyncio tasks are not included."""
 
-_RELEASED: Final[Fiber[Any]] = Fiber({}, VirtualOwner(), Interrupted())
+_RELEASED: Final[Fiber[Any]] = Fiber({}, VirtualOwner(), Context(), Interrupted())
 """Takes the place of a released run's fiber, which would form a reference cycle with the run."""
 
 
@@ -106,7 +106,6 @@ class ProgramRun(OwnerInSystem):
         "_path",
         "_ready",
         "_timeouts",
-        "_variables",
         "after_turn",
         "fiber",
         "id",
@@ -122,8 +121,6 @@ class ProgramRun(OwnerInSystem):
         self.after_turn: tuple[Callable[[], None], ...] = ()
         self.fiber: Fiber[Sender] = system.new_fiber(system.table, self)
         self._path: str | None = None
-        # The caller's context, copied when the root fiber first waits.
-        self._variables: Context | None = None
         self.is_serving: bool = False
         self._ready: list[Fiber] = []  # the fibers to serve, oldest first
         self._timeouts: dict[TimeoutWait, float] = {}  # those without a timer, and their deadlines
@@ -151,21 +148,19 @@ class ProgramRun(OwnerInSystem):
         previous = system.running
         system.running = self
         self.is_serving = system.time_slice.has_time()
+        fiber = self.fiber
         try:
-            if self.fiber.start(self.program) is None:
-                self._variables = copy_context()
-                if self._ready:
-                    self._variables.run(self._serve)
-            return self.fiber.outcome
+            if fiber.context.run(fiber.start, self.program) is None and self._ready:
+                self._serve()
+            return fiber.outcome
         finally:
             self.stop_serving()
             system.running = previous
 
-    def begin_in_background(self, run_id: str, variables: Context) -> None:
+    def begin_in_background(self, run_id: str) -> None:
         """Give the run an id, and schedule its program. The caller sets `fiber.on_end`."""
         self.id = run_id
         self._path = path_of_run(run_id)
-        self._variables = variables
         self.system.runs[self] = None
         self.fiber.begin_with(self.program)
 
@@ -194,11 +189,9 @@ class ProgramRun(OwnerInSystem):
         system.running = self
         self.is_serving = not system.ready and system.time_slice.has_time()
         try:
-            if self._variables is None:  # a fatal exception has ended `begin`
-                self._variables = copy_context()
-            self._variables.run(fiber.turn)
+            fiber.context.run(fiber.turn)
             if self._ready:
-                self._variables.run(self._serve)
+                self._serve()
         finally:
             self.stop_serving()
             system.running = previous
@@ -231,7 +224,8 @@ class ProgramRun(OwnerInSystem):
         time_slice = self.system.time_slice
         ready = self._ready
         while ready:
-            ready.pop(0).turn()
+            fiber = ready.pop(0)
+            fiber.context.run(fiber.turn)
             if not time_slice.has_time_left():
                 return
 

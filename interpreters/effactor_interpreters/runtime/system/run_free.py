@@ -1,20 +1,16 @@
 """Run a program from a coroutine: as an actor, or as a run of its own."""
 
 from collections.abc import Callable
-from functools import partial
 from typing import Any
 
 from returns.result import Success
 
 from effactor._steps.running_calls import IN_HANDLER, current_call
-from effactor._steps.scopes import current_scope
-from effactor._steps.work import unstored_work
 from effactor.actors._errors import ActorStopped
 from effactor.programs._again import Again, rounds_after
 from effactor.programs._exits import FailedWith, Succeeded
 from effactor.programs._program import Program
 from effactor.programs._structure import require_program
-from effactor_interpreters.fibers.context.variables import Carried, using_values
 from effactor_interpreters.fibers.diagnosis.discarded_programs import check_result
 from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.runtime.lifecycle.finishing_runs import FinishingRuns
@@ -94,11 +90,6 @@ def _note_run_in_step() -> None:
         call.has_run_program = True
 
 
-def _perform_with(keys: Carried, perform: Callable[..., object], *arguments: object) -> object:
-    with using_values(keys):
-        return perform(*arguments)
-
-
 async def run_as_actor(cell: Cell, program: Program[Any, Any]) -> Any:
     """Run a program on behalf of the actor *cell*.
 
@@ -118,21 +109,6 @@ async def run_as_actor(cell: Cell, program: Program[Any, Any]) -> Any:
     # Run the program in a child fiber. Deadlock detection ignores child fibers, and so will not
     # mistake the actor for blocked.
     fiber = cell.system.new_fiber(cell.system.table, cell).child(program)
-    scope = current_scope.get()
-    unstored = unstored_work.get()
-    if scope is not None or unstored is not None:
-        # The calling task may have its own idempotency keys, for example in an agent's tool call.
-        # The program runs in the actor's context and would not see them, so pass them to each
-        # operation.
-        keys: Carried = {
-            current_scope: scope,
-            current_call: current_call.get(),
-            unstored_work: unstored,
-        }
-        fiber.table = {
-            operation: partial(_perform_with, keys, perform)
-            for operation, perform in fiber.table.items()
-        }
 
     def stopped(_result: object) -> None:
         fiber.abandon()  # a stopped actor cannot run programs

@@ -224,7 +224,7 @@ class RunTable(Part):
         owner = context.run(create)
         run = self.add(run_id, content, owner.fiber)
         owner.fiber.on_end = partial(self._on_root_ended, run, owner)
-        owner.begin_in_background(run_id, context)
+        owner.begin_in_background(run_id)
         return run
 
     def add(self, run_id: str, content: RunContent, fiber: Fiber[Sender]) -> _Run:

@@ -478,8 +478,10 @@ class TurnTaker[S: TurnScheduler]:
         if was_wait_cancelled or isinstance(error, CancelledError):
             self.on_wait_after_cancel()
 
-    def run_outside_handler[A](self, function: Callable[[A], object], argument: A) -> None:
-        """Call *function* with this actor as the current task, outside of any handler.
+    def run_outside_handler[A](
+        self, context: Context, function: Callable[[A], object], argument: A
+    ) -> None:
+        """Call *function* in *context*, with this actor as the current task, outside of a handler.
 
         Do nothing if the actor has stopped or crashed.
         """
@@ -491,9 +493,9 @@ class TurnTaker[S: TurnScheduler]:
             self._change_state(RUNNING)
         try:
             if self.system.cells_are_tasks:
-                self.variables.run(as_task, self, self.system.loop, function, argument)
+                context.run(as_task, self, self.system.loop, function, argument)
             else:
-                self.variables.run(function, argument)
+                context.run(function, argument)
         finally:
             if is_turn:
                 self.end_turn()
