@@ -52,7 +52,7 @@ from effactor._internal.attributes import (
     slots_of,
     undeclared_attributes,
 )
-from effactor._internal.declared import declared_fields
+from effactor._internal.declared import NO_DEFAULT, declared_fields
 from effactor._internal.quoting import class_of
 from effactor._internal.standard_types import UNWRAP
 from effactor._internal.subclasses import BASES, as_builtin_value, builtin_base
@@ -178,10 +178,18 @@ class Comparison:
             return ""
         if slots - names:
             return "check_attributes(sent, arrived)"
-        if cls.__dictoffset__:
-            # Counting would not do: a field with `init=False` may be missing from the `__dict__`.
-            return "if not FIELDS.issuperset(sent.__dict__): check_variables(sent, arrived)"
-        return ""
+        if not cls.__dictoffset__:
+            return ""
+        if issubclass(cls, tuple):
+            return "if sent.__dict__: check_variables(sent, arrived)"
+        # Counting is not enough, because a field with a default may be missing from the `__dict__`.
+        missing = "".join(
+            f" or {str.__str__(field.name)!r} not in variables"
+            for field in declared_fields(cls) or ()
+            if field.default is not NO_DEFAULT and field.name not in slots
+        )
+        has_others = f"len(variables := sent.__dict__) != {len(names - slots)}{missing}"
+        return f"if {has_others}: check_variables(sent, arrived)"
 
     def _for_fields(self, cls: Any, access: Callable[[str, str], str], last: str = "") -> Compare:
         """Generate the function for *cls*.
@@ -201,7 +209,6 @@ class Comparison:
             "functions": self._functions,
             "across_classes": _across_classes,
             "in_field": partial(_in_field, defaults, has_hook=hasattr(cls, "__post_init__")),
-            "FIELDS": frozenset(defaults),
             "check_attributes": _check_attributes,
             "check_variables": _check_of_variables(cls),
         }
@@ -502,7 +509,8 @@ def _parts_of(value: Any) -> Mapping[Any, object]:
     if issubclass(cls, dict):
         return {_text_of(key): item for key, item in value.items()}
     if issubclass(cls, _SEQUENCES):
-        return dict(enumerate(value))
+        items: list[object] = list(value)
+        return dict(enumerate(items))
     return undeclared_attributes(value, (), slots_of(cls))
 
 

@@ -15,6 +15,7 @@ from datetime import datetime, time, timezone, tzinfo
 from functools import lru_cache
 from typing import Final, NamedTuple
 
+from effactor._internal.quoting import class_of
 from effactor._internal.standard_types import is_zone_name
 
 _FOLD: Final = "fold"
@@ -44,7 +45,7 @@ def _text_of_zone(zone: tzinfo | None) -> str | None:
     if type(zone) is timezone:
         name = zone.tzname(None)
         return "" if name == timezone(zone.utcoffset(None)).tzname(None) else f"{_NAME}:{name}"
-    if not _is_zone_info(type(zone)):
+    if not _is_zone_info(class_of(zone)):
         return ""
     text = f"{_KEY}:{getattr(zone, 'key', None) or ''}"
     return text if _parsed(text).zone is not None else None

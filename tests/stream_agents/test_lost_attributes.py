@@ -111,7 +111,7 @@ async def test_a_default_that_cannot_be_stored_may_be_read_but_not_changed() -> 
 
     @dataclass
     class Numbered(Plain):
-        def __post_init__(self) -> None:  # type: ignore[explicit-override]
+        def __post_init__(self) -> None:
             super().__post_init__()
             self._number = next(numbers)
 

@@ -118,7 +118,7 @@ class TableDefinition:
             return True
         # A key keeps only the offset of a `datetime`. In the hour in which the clocks change, `==`
         # is false between different zones, so we compare texts if the class has an `==` at all.
-        return restored == self.key_of(text) and canonical(restored) == canonical(key)
+        return bool(restored == self.key_of(text)) and canonical(restored) == canonical(key)
 
     def can_find(self, text: str) -> bool:
         """Return whether the stored key *text* is unchanged when we decode and re-encode it.

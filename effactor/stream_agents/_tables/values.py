@@ -115,12 +115,14 @@ class ValueCodec:
 
     def differs_from_copy(self, value: object, copy: object) -> bool:
         """Return whether a *value* that cannot be encoded has changed since its deep *copy*."""
-        try:
+        if value != copy:
+            return True
+        try:  # `==` may ignore a field, and a dataclass ignores its other attributes
             return bool(self._codec._comparison.details_of(value, copy))
         except Changed:
             return True
         except AttributeError, KeyError:  # a field has no value yet
-            return value != copy
+            return False
 
     def json_of(self, value: Any) -> bytes:
         """Encode *value* as JSON, or raise `Unencodable`."""
