@@ -7,6 +7,7 @@ from contextlib import suppress
 from pathlib import Path
 from threading import Event
 from typing import Any, override
+from unittest.mock import patch
 
 import pytest
 from lives import DAY, Engine, as_main, slow, ticking
@@ -20,6 +21,7 @@ from effactor import free_call, free_thread
 from effactor.durable import Durable
 from effactor.errors import StoreFailed
 from effactor_interpreters.durable.temporal import worker
+from effactor_interpreters.durable.temporal.connection import TemporalConnection
 
 CALLS: list[str] = []
 RELEASED = Event()
@@ -31,11 +33,14 @@ class Outage(SimplePlugin):
     def __init__(self) -> None:
         super().__init__("outage")
         self.is_on = False
+        self.may_poll = Event()
+        self.may_poll.set()
 
     @override
     async def run_worker(self, worker: Worker, next: Callable[[Worker], Awaitable[None]]) -> None:
         if self.is_on:
             raise RuntimeError("Worker validation failed")
+        await until(self.may_poll.is_set)
         bridge: Any = worker._bridge_worker
         poll = bridge.poll_workflow_activation
 
@@ -56,7 +61,7 @@ class Outage(SimplePlugin):
 def outage(monkeypatch: pytest.MonkeyPatch) -> Outage:
     monkeypatch.setattr(worker, "_FIRST_RESTART_DELAY", 0.05)
     monkeypatch.setattr(worker, "_MAX_RESTART_DELAY", 0.2)
-    monkeypatch.setattr(worker, "_HEALTHY_AFTER", DAY)
+    monkeypatch.setattr(worker, "_RECOVERY_INTERVAL", DAY)  # so only a task ends a failure
     CALLS.clear()
     RELEASED.clear()
     return Outage()
@@ -99,15 +104,23 @@ async def test_a_failed_worker_is_unhealthy_and_starts_again_after_growing_pause
             assert await is_healthy(durable)
 
 
-async def test_a_restarted_worker_without_work_becomes_healthy(
+async def test_a_restarted_worker_without_work_is_healthy_once_the_server_has_its_poll(
     engine: Engine, outage: Outage, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(worker, "_HEALTHY_AFTER", 0.3)
+    monkeypatch.setattr(worker, "_RECOVERY_INTERVAL", 0.02)
+    look = TemporalConnection.latest_polls
     outage.is_on = True
-    async with engine.process() as durable:
-        await eventually(lambda: is_healthy(durable), expected=False)
-        outage.is_on = False
-        await until(lambda: is_healthy(durable))
+    with patch.object(TemporalConnection, look.__name__, autospec=True, side_effect=look) as looks:
+        async with engine.process() as durable:
+            await eventually(lambda: is_healthy(durable), expected=False)
+            outage.may_poll.clear()
+            outage.is_on = False
+            looks.reset_mock()
+            await until(lambda: looks.call_count > 20)
+            is_healthy_without_polls = await is_healthy(durable)
+            outage.may_poll.set()
+            assert not is_healthy_without_polls
+            await until(lambda: is_healthy(durable))
 
 
 async def test_a_failed_worker_leaves_without_waiting_for_its_pause(

@@ -7,8 +7,13 @@ from contextlib import suppress
 from typing import Any, Final, final
 
 from temporalio.api.common.v1 import WorkflowExecution
+from temporalio.api.enums.v1 import TaskQueueType
 from temporalio.api.errordetails.v1 import NamespaceNotFoundFailure
-from temporalio.api.workflowservice.v1 import DescribeWorkflowExecutionRequest
+from temporalio.api.taskqueue.v1 import TaskQueue
+from temporalio.api.workflowservice.v1 import (
+    DescribeTaskQueueRequest,
+    DescribeWorkflowExecutionRequest,
+)
 from temporalio.client import Client, WorkflowHandle
 from temporalio.common import RawValue
 from temporalio.runtime import Runtime, TelemetryConfig
@@ -138,3 +143,14 @@ class TemporalConnection:
             service = client.workflow_service
             description = await service.describe_workflow_execution(request, retry=True)
         return DescribedExecution(client, description)
+
+    async def latest_polls(self) -> dict[str, int]:
+        """Return the time of each worker's last poll for a step, in server-clock nanoseconds."""
+        request = DescribeTaskQueueRequest(
+            namespace=self.namespace,
+            task_queue=TaskQueue(name=self.queue),
+            task_queue_type=TaskQueueType.TASK_QUEUE_TYPE_ACTIVITY,
+        )
+        async with self.client() as client:
+            queue = await client.workflow_service.describe_task_queue(request)
+        return {each.identity: each.last_access_time.ToNanoseconds() for each in queue.pollers}

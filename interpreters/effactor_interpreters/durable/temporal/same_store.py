@@ -16,10 +16,6 @@ from contextlib import suppress
 from hashlib import blake2b
 from typing import Final
 
-from temporalio.api.enums.v1 import TaskQueueType
-from temporalio.api.taskqueue.v1 import TaskQueue
-from temporalio.api.workflowservice import v1 as service
-
 from effactor_interpreters.durable.temporal.connection import TemporalConnection
 from effactor_interpreters.storage.database import Database
 from effactor_interpreters.storage.errors import StoreFailed
@@ -50,20 +46,8 @@ async def worker_with_another_store(connection: TemporalConnection, mark: str) -
         await asyncio.sleep(_INTERVAL)
         # Ignore server outages, because our Temporal worker already reports them.
         with suppress(StoreFailed):
-            for name, polled_at in (await _latest_polls(connection)).items():
+            for name, polled_at in (await connection.latest_polls()).items():
                 is_other = _MARK in name and not name.endswith(mark)
                 if is_other and polled_at > first_polls.setdefault(name, polled_at):
                     return name.rpartition(_MARK)[0]
     return None
-
-
-async def _latest_polls(connection: TemporalConnection) -> dict[str, int]:
-    """Return the time of each worker's last poll for a step, in server-clock nanoseconds."""
-    request = service.DescribeTaskQueueRequest(
-        namespace=connection.namespace,
-        task_queue=TaskQueue(name=connection.queue),
-        task_queue_type=TaskQueueType.TASK_QUEUE_TYPE_ACTIVITY,
-    )
-    async with connection.client() as client:
-        queue = await client.workflow_service.describe_task_queue(request)
-    return {each.identity: each.last_access_time.ToNanoseconds() for each in queue.pollers}

@@ -6,7 +6,8 @@ forever.
 
 The SDK ends its worker for good if the server refuses its polls, as when a permission is missing.
 We then cancel the steps in flight, because their cancellations may not reach us any more. After a
-pause we start another worker, whether or not those steps have ended.
+pause we start another worker, whether or not those steps have ended. It counts as healthy only once
+it has had a task, or the server lists a new poll of it: the SDK hides refused polls for a minute.
 """
 
 import asyncio
@@ -86,8 +87,7 @@ _STICKY_TIMEOUT: Final = timedelta(seconds=2)
 _CLOSED_LOOP_INTERVAL: Final = 1.0
 _FIRST_RESTART_DELAY: Final = 1.0  # in seconds; it doubles with each failure of the SDK's worker
 _MAX_RESTART_DELAY: Final = 30.0
-# After how many seconds a restarted worker counts as healthy, if it has had no task until then.
-_HEALTHY_AFTER: Final = 5.0
+_RECOVERY_INTERVAL: Final = 1.0  # seconds between checks of whether a restarted worker is polling
 # The restart delay is reset if a worker has lasted this many seconds. The SDK tolerates refused
 # polls for half as long.
 _STABLE_AFTER: Final = 120.0
@@ -260,6 +260,7 @@ class TemporalWorker:
         leaving = asyncio.wrap_future(self._leaving)
         path = self._state.connection.path
         delay = _FIRST_RESTART_DELAY
+        recovery: asyncio.Task[None] | None = None  # `asyncio.run` cancels it at the end
         while not self._must_end():
             began = time.monotonic()
             failure = await self._poll(leaving)
@@ -267,6 +268,9 @@ class TemporalWorker:
                 LOG.error("the worker of %s has failed while it was leaving: %s", path, failure)
             elif failure:
                 self.failure = failure
+                if recovery is not None:
+                    recovery.cancel()
+                recovery = asyncio.create_task(self._watch_for_polls())
                 if time.monotonic() - began > _STABLE_AFTER:
                     delay = _FIRST_RESTART_DELAY
                 text = "the worker of %s has failed, and starts again in %g s: %s"
@@ -291,14 +295,12 @@ class TemporalWorker:
         self._sdk_workers = [each for each in self._sdk_workers if not each.ended.done()] + [worker]
         if not self._created.done():
             self._created.set_result(None)
-        healthy = asyncio.get_running_loop().call_later(_HEALTHY_AFTER, self._mark_healthy)
         while not (worker.failure.done() or self._must_end()):
             await asyncio.wait(
                 [worker.failure, leaving],
                 timeout=_CLOSED_LOOP_INTERVAL,
                 return_when=asyncio.FIRST_COMPLETED,
             )
-        healthy.cancel()
         if not worker.failure.done():
             await self._wait_until_quiet()
             await worker.shutdown()
@@ -311,6 +313,17 @@ class TemporalWorker:
         """Unregister the workflows of a failed worker, which the SDK does not evict."""
         for handle in handles:
             self.release(handle)
+
+    async def _watch_for_polls(self) -> None:
+        """Clear `failure` once the server has accepted a poll of a restarted worker."""
+        earlier: int | None = None
+        while self.failure:
+            with suppress(StoreFailed):
+                latest = (await self._state.connection.latest_polls()).get(self._name, 0)
+                if earlier is not None and latest > earlier:
+                    self._mark_healthy()
+                earlier = latest
+            await asyncio.sleep(_RECOVERY_INTERVAL)
 
     def _mark_healthy(self) -> None:
         if not self._sdk_workers[-1].failure.done():
