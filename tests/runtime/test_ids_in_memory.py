@@ -203,3 +203,15 @@ async def test_runs_with_generated_ids_push_out_only_each_other(
         assert await system.runs.result(run) == 1
     with pytest.raises(LookupError):
         await system.runs.result(generated[0])
+
+
+async def test_the_error_names_a_new_session_also_under_a_timeout(system: ActorSystem) -> None:
+    session = Session()
+    for _ in range(2):
+        await system.runs.run(ship(1, session, by=session).timeout(9), id="r")
+    for place, call in (
+        ("the argument 'request'", ship(1, Session(), by=session)),
+        ("its arguments", ship(1, session, by=Session())),
+    ):
+        with pytest.raises(ValueError, match=rf"the Session in {place} .* provide\("):
+            await system.runs.start(call.timeout(9), id="r")

@@ -34,6 +34,8 @@ from effactor_interpreters.runtime.persistence.encoding import encoding_of
 if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.system import System
 
+type _Call = Block[Any, Any, Any]
+
 _GONE: Final = object()
 
 
@@ -90,6 +92,25 @@ def _part_of_tree(node: object, leaf: object) -> _Part:
     return _Part(class_of(leaf) if is_service and not _has_equality(leaf) else leaf)
 
 
+def _compared_tree(program: AnyProgram) -> tuple[AnyProgram, list[tuple[_Call, object]]]:
+    """Return what we compare of a program, and the arguments without `__eq__` of its calls.
+
+    The tree has only the classes of those arguments, so that an error can name the one that is new.
+    """
+    left_out: list[tuple[_Call, object]] = []
+
+    def part_of(node: object, leaf: object) -> _Part:
+        if not isinstance(node, Block):
+            return _part_of_tree(node, leaf)
+        call = cast("_Call", node)
+        if leaf is call.function or _has_equality(leaf):
+            return _Part(leaf)
+        left_out.append((call, leaf))
+        return _Part(class_of(leaf))
+
+    return with_leaves(program, part_of), left_out
+
+
 @final
 class RunContent:
     """What an id stands for.
@@ -115,14 +136,15 @@ class RunContent:
         self.is_id_chosen: Final = is_id_chosen
         self._name: Final = name_of(program)
         self._handlers: tuple[object, ...] = ()  # of the `handle` calls around the program
-        self._left_out: tuple[_Part, ...] = ()  # what the digest does not cover
+        self._left_out: tuple[_Part, ...] = ()  # what `_compared` does not cover
         self._compared: str | AnyProgram  # the digest of a call, or else a copy of the program
         call = program
         while isinstance(call, Handle):
             self._handlers += (with_leaves(Handling[Any](call.table), _part_of_tree),)
             call = call.source
         if not isinstance(call, Block):
-            self._compared = with_leaves(program, _part_of_tree)
+            self._compared, arguments = _compared_tree(program)
+            self._left_out = tuple(_Part(argument) for _call, argument in arguments)
             return
         scope = current_scope.get()
         refuses_too_large = scope is None or scope.work.refuses_too_large_calls
@@ -165,11 +187,11 @@ class RunContent:
         if self._handlers and other._handlers and self._handlers != other._handlers:
             raise ValueError(
                 f"{owner} with other effect handlers; call handle(...) once and keep its result, "
-                "or use another id"
+                "provide equal values, or use another id"
             )
 
 
-def _arguments_of(call: Block[Any, Any, Any]) -> Mapping[str, object]:
+def _arguments_of(call: _Call) -> Mapping[str, object]:
     """Return the arguments by the names of their parameters, with the defaults."""
     function = cast("Any", call.function).function
     try:
@@ -180,11 +202,15 @@ def _arguments_of(call: Block[Any, Any, Any]) -> Mapping[str, object]:
     return dict(bound.arguments)
 
 
-def _place_of(index: int, system: System, call: AnyProgram) -> str:
-    """Name the argument of *call* that has the part with this *index* among those left out."""
+def _place_of(index: int, system: System, program: AnyProgram) -> str:
+    """Name the argument in *program* that has the part with this *index* among those left out."""
+    call = program
     while isinstance(call, Handle):
         call = call.source
-    assert isinstance(call, Block)
+    if not isinstance(call, Block):
+        inner_call, part = _compared_tree(program)[1][index]
+        names = (name for name, argument in _arguments_of(inner_call).items() if argument is part)
+        return next((f"the argument {quoted(name)}" for name in names), "its arguments")
     parts: list[object] = []
     for name, argument in _arguments_of(call).items():
         encoding_of(system).values.loose_digest(argument, left_out=parts)
