@@ -153,6 +153,39 @@ async def test_a_durable_gives_its_step_the_grace_period(tmp_path: Path) -> None
     await assert_waits_at_rest(gate, task)
 
 
+@pytest.mark.thorough
+async def test_a_durable_that_is_cancelled_in_its_grace_period_waits_for_its_step_to_end(
+    tmp_path: Path,
+) -> None:
+    gate = Gate()
+    is_charging = asyncio.Event()
+    is_leaving = asyncio.Event()
+
+    async def charge() -> None:
+        is_charging.set()
+        try:
+            await anyio.sleep_forever()
+        finally:
+            await gate.work()
+
+    @program
+    def pay() -> Do[None]:
+        yield from free_call(charge)
+
+    async def service() -> None:
+        async with Durable(system, tmp_path / "runs.db", [pay]) as durable:
+            await durable.start(pay(), id="order")
+            await is_charging.wait()
+            is_leaving.set()
+
+    async with ActorSystem() as system:
+        scope = anyio.CancelScope()
+        task = asyncio.create_task(in_scope(scope, service))
+        await is_leaving.wait()
+        scope.cancel()
+        await assert_waits_at_rest(gate, task)
+
+
 async def test_run_free_waits_for_its_cleanup_at_rest() -> None:
     gate = Gate()
     async with ActorSystem() as system:

@@ -228,3 +228,21 @@ async def test_a_run_may_ask_an_actor_that_has_stopped_waiting(system: ActorSyst
     desk = await system.spawn(Desk, "desk")
     await desk.ask(Book(give_up))
     assert await system.runs.result("b") == 3
+
+
+async def test_a_forked_child_does_not_wait_for_the_ask_of_its_parent(system: ActorSystem) -> None:
+    @program
+    def booking() -> Do[int, Any]:
+        child = yield from free_run_child(doing(free_sleep(2)), id="child").fork()
+        price: int = yield from PRICE
+        yield from child.join()
+        return price
+
+    async def wait_for_child(runs: Runs) -> Any:
+        await runs.start(booking(), id="parent")
+        await asyncio.sleep(1)
+        return await runs.result("child")
+
+    desk = await system.spawn(Desk, "desk")
+    assert await desk.ask(Book(wait_for_child), timeout=60) is None
+    assert await system.runs.result("parent") == 3
