@@ -7,10 +7,10 @@ from effactor._internal.lazy import public_names
 if TYPE_CHECKING:
     from effactor_interpreters.durable.checking import CheckedRuns
     from effactor_interpreters.durable.client import DurableClient
-    from effactor_interpreters.durable.engine import ProgressEntry, RunStatus
     from effactor_interpreters.durable.interpreter import Durable
     from effactor_interpreters.durable.pages.history import RunHistory
     from effactor_interpreters.durable.pages.mounting import ui
+    from effactor_interpreters.runtime.system.run_status import ProgressEntry, RunStatus
 
 __all__ = [
     "CheckedRuns",
@@ -27,9 +27,9 @@ _LAZY_NAMES = {
     "CheckedRuns": "effactor_interpreters.durable.checking",
     "Durable": "effactor_interpreters.durable.interpreter",
     "DurableClient": "effactor_interpreters.durable.client",
-    "ProgressEntry": "effactor_interpreters.durable.engine",
+    "ProgressEntry": "effactor_interpreters.runtime.system.run_status",
     "RunHistory": "effactor_interpreters.durable.pages.history",
-    "RunStatus": "effactor_interpreters.durable.engine",
+    "RunStatus": "effactor_interpreters.runtime.system.run_status",
     "ui": "effactor_interpreters.durable.pages.mounting",
 }
 

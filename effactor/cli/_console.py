@@ -169,7 +169,7 @@ def print_result(data: object, *lines: str, as_json: bool) -> None:
 
     The lines are truncated, and their control characters are replaced.
     """
-    from effactor_interpreters.durable.records.plain_json import plain_json
+    from effactor_interpreters.storage.plain_json import plain_json
 
     if as_json:
         document(json.dumps(plain_json(data)))

@@ -31,8 +31,8 @@ from effactor_interpreters.durable.pages.one_run import (
 from effactor_interpreters.durable.pages.replicas import read_replicas
 from effactor_interpreters.durable.pages.signal_json import parse_signal_json
 from effactor_interpreters.durable.pruning import Pruned
-from effactor_interpreters.durable.records.events import State
 from effactor_interpreters.durable.sql import set_aside_requests
+from effactor_interpreters.runtime.system.run_status import State
 from effactor_interpreters.storage import services
 
 _LONGEST_EXAMPLE: Final = 40  # the most characters of a wrong value that its error repeats

@@ -35,13 +35,13 @@ from effactor._internal.private_names import Defined, PrivateNames, Used
 from effactor._internal.quoting import quoted
 from effactor.django import _project
 from effactor.topics._broker import Broker
-from effactor_interpreters.durable.engine import RunStatus
 from effactor_interpreters.durable.interpreter import Durable, listed_status, sql_engine_of
 from effactor_interpreters.durable.sql.driver import CLOCK_ERROR
 from effactor_interpreters.live.virtual_loop import VirtualLoop
 from effactor_interpreters.live.virtual_world import VirtualWorld
 from effactor_interpreters.runtime.interface.replicas import act_as_replica
 from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor_interpreters.runtime.system.run_status import RunStatus
 
 # Django's async ORM runs its queries in the executor that this dict has for the running loop. We
 # can stop using it once asgiref has a public way to name the thread of `sync_to_async`:

@@ -7,7 +7,7 @@ from typing import get_args
 import pytest
 
 from effactor.cli import _migrations, _runs, _simulate
-from effactor_interpreters.durable.records.events import State
+from effactor_interpreters.runtime.system.run_status import State
 from effactor_interpreters.simulation.choices.conditions import MAX_DELAY, TASK_ORDERS
 from effactor_interpreters.simulation.events.in_flight import DELIVERIES
 from effactor_interpreters.simulation.scenario.run import MAX_STEPS

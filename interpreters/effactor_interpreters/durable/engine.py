@@ -4,22 +4,22 @@ import asyncio
 import logging
 import re
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, fields, replace
+from dataclasses import replace
 from datetime import datetime
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol, final, override
+from typing import TYPE_CHECKING, Final, NamedTuple, Protocol
 
-from effactor._internal.quoting import failure_text, quoted, without_shared
+from effactor._internal.quoting import failure_text, quoted
 from effactor._internal.shown_errors import without_secrets
 from effactor.actors._errors import AskFailed
 from effactor.programs._signals import is_reserved
 from effactor.topics._errors import Undecodable
 from effactor_interpreters.durable.performing.performer import LOG, Performer
 from effactor_interpreters.durable.performing.run_steps import EngineStep
-from effactor_interpreters.durable.records.events import LISTED_WAITS, JournalEvent, State
-from effactor_interpreters.durable.records.plain_json import StoredValue
+from effactor_interpreters.durable.records.events import JournalEvent
 from effactor_interpreters.durable.records.steps import DurableStep, JournalName
 from effactor_interpreters.fibers.context.variables import using_values
 from effactor_interpreters.fibers.synchronous import error_of
+from effactor_interpreters.runtime.system.run_status import LISTED_WAITS, RunStatus, State
 from effactor_interpreters.storage.values import Values, shown
 
 if TYPE_CHECKING:
@@ -44,90 +44,6 @@ _COSTLY_TO_DECODE: Final = re.compile(
 # The maximum length, in characters, of a progress value that we decode even though it matches
 # `_COSTLY_TO_DECODE`.
 _LONGEST_COSTLY_PROGRESS: Final = 64 << 10
-
-
-@final
-@dataclass(frozen=True, slots=True)
-class RunStatus:
-    """The status of a durable run. A FastAPI endpoint can return it.
-
-    Attributes:
-        id: The id of the run.
-        program: The call that started it, or its latest round, as text.
-        state: "running", even while no worker is running; "stuck"; or how it has ended:
-            "succeeded", "failed" or "cancelled" (also by `terminate`).
-        started: The time of its start, or of the start of its latest round.
-        changed: The time of its last event.
-        waits: What it waits for, as texts; at most 20.
-        reason: Why it is stuck, has failed or was terminated. For a running run, it says if no
-            worker for its workflow is alive, or if it may be waiting for its own permit of a
-            `Limit`. Otherwise it is empty.
-        progress: The last value of its progress log, or None. If this process lacks a class
-            of that value, it is a text. So is a value of over 64 KiB that has a part which can be
-            slow to decode: a set, a fraction, a range, or a mapping that is not a plain JSON
-            object.
-        unread_signals: The names of the signals that it has received but not read; at most 20. A
-            name that stays here is often misspelled.
-        traceback: The traceback of the exception at which it is stuck, or with which it has failed.
-            For an id with rounds that is not stuck, it is the traceback of `last_failure`.
-        step: The step that has raised the exception; empty if the program's own code has. This
-            field and the next three are empty unless the run is stuck at an exception.
-        step_key: The idempotency key of that step, with which `resume` performs it again.
-        limits: The name of the `Limit` of each permit that it holds, or is in line for.
-        children: The ids of the child runs for which it waits; at most 20.
-        rounds: How many rounds have begun, if `signal(..., start=)` has made the id. Otherwise this
-            field and the following ones are 0 or empty.
-        waiting_signals: How many signals no round has read yet. If the latest round has ended,
-            they wait until a signal with `start=` begins the next round.
-        failed_rounds: How many rounds have failed.
-        last_failure: The error of the last round that has failed.
-        last_failure_at: The time of that failure.
-    """
-
-    id: str
-    program: str
-    state: State
-    started: datetime
-    changed: datetime
-    waits: tuple[str, ...]
-    reason: str
-    progress: StoredValue = None
-    unread_signals: tuple[str, ...] = ()
-    traceback: str = ""
-    step: str = ""
-    step_key: str = ""
-    limits: tuple[str, ...] = ()
-    children: tuple[str, ...] = ()
-    rounds: int = 0
-    waiting_signals: int = 0
-    failed_rounds: int = 0
-    last_failure: str = ""
-    last_failure_at: datetime | None = None
-
-    @override
-    def __repr__(self) -> str:
-        # The progress may hold a shared object, whose own repr would show its secrets.
-        parts = [f"{field.name}={getattr(self, field.name)!r}" for field in fields(self)]
-        return without_shared(f"RunStatus({', '.join(parts)})")
-
-
-@final
-class ProgressEntry(NamedTuple):
-    """An entry of a run's progress log, as `Durable.read_progress` yields it.
-
-    Attributes:
-        number: It counts from 1, without gaps. Pass it as `after=` to continue reading.
-        value: What was written. As in `RunStatus.progress`, it is a text if it cannot be decoded.
-        key: Names the code that is repeated as a whole after a crash or a failure: the innermost
-            checkpoint, or else the step or the agent's task. It is empty for `free_progress`.
-        is_first: Whether an attempt of that code begins with this entry. Discard the earlier
-            entries with this key then. It is False for `free_progress`, which is never repeated.
-    """
-
-    number: int
-    value: Any
-    key: str
-    is_first: bool
 
 
 def with_exception(status: RunStatus, held: HeldException) -> RunStatus:

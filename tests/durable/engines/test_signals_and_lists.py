@@ -12,7 +12,7 @@ from waiting import until
 from effactor import Do, free_call, free_wait_for_signal, program
 from effactor.errors import RunCancelled, RunStuck
 from effactor.programs import Again, free_progress
-from effactor_interpreters.durable.records.events import LISTED_UNREAD
+from effactor_interpreters.runtime.system.run_status import LISTED_UNREAD
 
 BROKEN: list[bool] = []
 

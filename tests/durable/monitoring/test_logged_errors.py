@@ -8,7 +8,7 @@ import pytest
 
 from effactor import free_sleep
 from effactor._internal.quoting import error_text
-from effactor_interpreters.durable.records.logged_errors import traceback_of
+from effactor_interpreters.storage.logged_errors import traceback_of
 from effactor_interpreters.storage.values.refusal import refusal_of
 
 

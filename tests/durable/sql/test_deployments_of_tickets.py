@@ -21,7 +21,7 @@ import demo_kill
 from demo_kill import SEATS, Crowd, unfinished_payments, url, uvicorn
 from effactor import ActorSystem
 from effactor.durable import Durable
-from effactor_interpreters.durable.records.events import State
+from effactor_interpreters.runtime.system.run_status import State
 from purchase import PRICE
 
 pytestmark = pytest.mark.campaign

@@ -8,7 +8,7 @@ import pytest
 from releases.direct_tables import HELD, DirectTables, direct_tables
 
 from effactor_interpreters.durable.machine.state_machine import Ending
-from effactor_interpreters.durable.records.events import LISTED_UNREAD, JournalEvent, RunWait
+from effactor_interpreters.durable.records.events import JournalEvent, RunWait
 from effactor_interpreters.durable.records.programs import ProgramCall
 from effactor_interpreters.durable.sql import commands, inbox, journal
 from effactor_interpreters.durable.sql.inbox import NewItem, UnknownRun
@@ -16,6 +16,7 @@ from effactor_interpreters.durable.sql.journal import Page, RunUpdate
 from effactor_interpreters.durable.sql.marks import Mark
 from effactor_interpreters.durable.sql.progress_log import Batch
 from effactor_interpreters.durable.sql.run_ownership import LostRun, Ownership
+from effactor_interpreters.runtime.system.run_status import LISTED_UNREAD
 from effactor_interpreters.storage.transactions import Transaction, execute
 
 STARTED = 50.0

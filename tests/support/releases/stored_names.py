@@ -22,9 +22,9 @@ import effactor_interpreters
 from effactor_interpreters.durable import step_codec
 from effactor_interpreters.durable.machine.held_exceptions import Repair
 from effactor_interpreters.durable.records import events
-from effactor_interpreters.durable.records.events import State
 from effactor_interpreters.durable.sql.inbox import InboxKind
 from effactor_interpreters.durable.sql.marks import Mark
+from effactor_interpreters.runtime.system.run_status import State
 from effactor_interpreters.storage.outbox.entries import EntryState
 from effactor_interpreters.storage.outbox.needs import Need
 from effactor_interpreters.storage.values.class_names import GENERIC, UNLISTED

@@ -25,7 +25,6 @@ from effactor_interpreters.durable.machine.uncaught import (
 )
 from effactor_interpreters.durable.performing.metrics import function_of
 from effactor_interpreters.durable.performing.performer import causes_of
-from effactor_interpreters.durable.records.logged_errors import traceback_of
 from effactor_interpreters.durable.records.steps import DurableStep, is_call
 from effactor_interpreters.fibers import frames
 from effactor_interpreters.fibers.ancestry import fiber_and_ancestors, frames_of
@@ -35,6 +34,7 @@ from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.fibers.outcomes import REFUSALS, WorkflowRefused
 from effactor_interpreters.fibers.synchronous import error_of
 from effactor_interpreters.fibers.timeouts import TimeoutWait
+from effactor_interpreters.storage.logged_errors import traceback_of
 
 _FIX_AND_RESUME: Final = "fix the cause and resume the run"
 _DEPLOY: Final = "deploy fixed code"

@@ -28,7 +28,7 @@ from effactor_interpreters.durable.pages.failed_steps import (
 )
 from effactor_interpreters.durable.pages.queries import select
 from effactor_interpreters.durable.records.damage import difference_in, readable
-from effactor_interpreters.durable.records.events import State, function_in_description
+from effactor_interpreters.durable.records.events import function_in_description
 from effactor_interpreters.durable.records.formats import (
     needs_later_release,
 )
@@ -38,6 +38,7 @@ from effactor_interpreters.durable.sql.run_formats import (
 )
 from effactor_interpreters.durable.sql.run_ownership import REPAIRED
 from effactor_interpreters.durable.sql.statuses import OF_LAST_EVENT
+from effactor_interpreters.runtime.system.run_status import State
 from effactor_interpreters.storage.database import Database
 from effactor_interpreters.storage.transactions import Transaction, execute
 

@@ -34,7 +34,6 @@ from effactor_interpreters.durable.records.events import (
     SUCCEEDED,
     JournalEvent,
     RunWait,
-    State,
     name_in_description,
 )
 from effactor_interpreters.durable.records.formats import (
@@ -50,6 +49,7 @@ from effactor_interpreters.durable.sql.run_formats import (
     LATER_FORMAT,
 )
 from effactor_interpreters.durable.sql.run_ownership import REPAIRED
+from effactor_interpreters.runtime.system.run_status import State
 from effactor_interpreters.storage import checkpoints
 from effactor_interpreters.storage.database import Database
 from effactor_interpreters.storage.transactions import as_text

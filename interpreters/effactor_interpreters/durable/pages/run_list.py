@@ -9,10 +9,10 @@ from typing import Final, NamedTuple
 from effactor_interpreters.durable.pages.causes import LIST_COLUMNS, RunInList, read_runs
 from effactor_interpreters.durable.pages.queries import PAGE_SIZE, select
 from effactor_interpreters.durable.records.damage import readable
-from effactor_interpreters.durable.records.events import State
 from effactor_interpreters.durable.sql import id_search
 from effactor_interpreters.durable.sql.routing import WITH_QUEUES
 from effactor_interpreters.durable.sql.statuses import AS_CHILDREN_BEGAN
+from effactor_interpreters.runtime.system.run_status import State
 from effactor_interpreters.storage.database import Database
 from effactor_interpreters.storage.transactions import Transaction, execute
 

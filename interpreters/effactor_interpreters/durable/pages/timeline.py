@@ -23,7 +23,6 @@ from effactor_interpreters.durable.records.events import (
     CRON,
     CRON_CHANGED,
     EXIT_SIGNAL,
-    LISTED_WAITS,
     PERMIT_SIGNAL,
     PERMIT_STEP,
     RESUMED,
@@ -43,6 +42,7 @@ from effactor_interpreters.durable.records.shown_signals import (
     received_body,
     size_text,
 )
+from effactor_interpreters.runtime.system.run_status import LISTED_WAITS
 
 if TYPE_CHECKING:
     from effactor_interpreters.durable.sql.marks import Mark

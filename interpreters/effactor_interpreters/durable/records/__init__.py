@@ -13,8 +13,6 @@
 * `past_events`: keeps a run's events in memory, compressed, so that we can replay them again
 * `shown_signals`: what a run's history may show of a signal
 * `damage`: detects damaged or forged rows, and makes them readable
-* `plain_json`: a stored value as JSON, for a status endpoint and `--json`
 * `step_errors`: why a step has no outcome, such as a result that cannot be stored
-* `logged_errors`: tracebacks for the log, shortened and without secrets
 * `warned_runs`: lets a process log a warning only once for each run
 """

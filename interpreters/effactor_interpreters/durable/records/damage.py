@@ -34,9 +34,9 @@ from effactor_interpreters.durable.records.events import (
     REPEATABLE,
     Reaction,
     RunWait,
-    State,
     to_json,
 )
+from effactor_interpreters.runtime.system.run_status import State
 from effactor_interpreters.storage.records import record_from
 from effactor_interpreters.storage.transactions import as_text
 

@@ -7,7 +7,6 @@ their field names. storage/records.py explains how a later release adds a field.
 
 import json
 import re
-from collections.abc import Iterable
 from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Final, Literal, NamedTuple, Self, final
@@ -18,7 +17,6 @@ from effactor.programs._signals import RESERVED_PREFIX
 from effactor_interpreters.storage.records import record_from
 from effactor_interpreters.storage.values import from_json
 
-State = Literal["running", "stuck", "succeeded", "failed", "cancelled"]
 EventKind = Literal[
     "start",
     "step",
@@ -62,8 +60,6 @@ ONLY_CHILDREN: Final = "only children"
 # Another such value. The entry's `due` is when the run's oldest repeatable step began, or None if
 # the run has no such step.
 REPEATABLE: Final = "repeatable"
-LISTED_UNREAD: Final = 20  # how many names of unread signals a status lists at most
-LISTED_WAITS: Final = 20  # how many steps, signal waits and timers a status lists at most
 
 
 class JournalEvent(NamedTuple):
@@ -379,11 +375,6 @@ def due_time_in(description: str) -> float | None:
     """Read the due time of a timer, in whole seconds, from the text of `RunWait.describe`."""
     match = re.fullmatch(r"timer \S+ s, due ([0-9: -]+) UTC", description)
     return None if match is None else datetime.fromisoformat(f"{match[1]}Z").timestamp()
-
-
-def listed_unread(names: Iterable[str]) -> list[str]:
-    """Return the names of unread signals as a status lists them: each once, up to the limit."""
-    return list(dict.fromkeys(names))[:LISTED_UNREAD]
 
 
 def comes_before(first: str, second: str) -> bool:

@@ -13,8 +13,8 @@ from effactor._internal.quoting import quoted
 from effactor_interpreters.durable.performing.performer import LOG
 from effactor_interpreters.durable.performing.run_steps import signal_text
 from effactor_interpreters.durable.records.damage import LARGEST_COUNT
-from effactor_interpreters.durable.records.events import LISTED_UNREAD
 from effactor_interpreters.durable.sql.inbox import IS_USER_SIGNAL
+from effactor_interpreters.runtime.system.run_status import LISTED_UNREAD
 from effactor_interpreters.storage.transactions import Transaction, execute
 
 _HAS_ENDED: Final = "state IN ('succeeded', 'failed', 'cancelled')"

@@ -39,12 +39,7 @@ from effactor_interpreters.durable.performing.run_steps import (
     run_to_start,
     succeeded,
 )
-from effactor_interpreters.durable.records.events import (
-    JournalEvent,
-    Reaction,
-    is_success,
-    listed_unread,
-)
+from effactor_interpreters.durable.records.events import JournalEvent, Reaction, is_success
 from effactor_interpreters.durable.records.formats import format_of
 from effactor_interpreters.durable.records.step_errors import StepStuck
 from effactor_interpreters.durable.records.steps import DurableStep
@@ -74,6 +69,7 @@ from effactor_interpreters.durable.temporal.workflow_state import (
     WorkflowItem,
     WorkflowState,
 )
+from effactor_interpreters.runtime.system.run_status import listed_unread
 from effactor_interpreters.storage.database import Database
 
 if TYPE_CHECKING:

@@ -27,7 +27,6 @@ from effactor_interpreters.durable.engine import (
     PendingRound,
     RunFilter,
     RunSnapshot,
-    RunStatus,
     StartedRun,
     StoredTimers,
 )
@@ -90,6 +89,7 @@ from effactor_interpreters.durable.temporal.workflow_state import (
     WorkflowState,
 )
 from effactor_interpreters.fibers.synchronous import SECOND
+from effactor_interpreters.runtime.system.run_status import RunStatus
 from effactor_interpreters.storage.errors import StoreFailed
 from effactor_interpreters.storage.postgres.schema import DEFAULT_SCHEMA
 

@@ -14,7 +14,7 @@ from temporalio.api.workflowservice.v1 import DescribeWorkflowExecutionResponse
 from temporalio.client import Client
 from temporalio.converter import WorkflowSerializationContext
 
-from effactor_interpreters.durable.records.events import State
+from effactor_interpreters.runtime.system.run_status import State
 
 if TYPE_CHECKING:
     from temporalio.api.workflow.v1 import WorkflowExecutionInfo

@@ -22,7 +22,6 @@ from temporalio.converter import (
 
 from effactor.programs._errors import RunStuck
 from effactor_interpreters.durable.machine.held_exceptions import CodeMismatch, HeldException
-from effactor_interpreters.durable.records.events import listed_unread
 from effactor_interpreters.durable.records.formats import RunTooNew
 from effactor_interpreters.durable.temporal import memo
 from effactor_interpreters.durable.temporal.children import exit_after, interrupted_exit
@@ -44,6 +43,7 @@ from effactor_interpreters.durable.temporal.workflow_state import (
     WorkflowState,
 )
 from effactor_interpreters.fibers.synchronous import SECOND
+from effactor_interpreters.runtime.system.run_status import listed_unread
 from effactor_interpreters.storage.records import record_from
 
 if TYPE_CHECKING:

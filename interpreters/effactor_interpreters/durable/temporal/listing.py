@@ -12,10 +12,10 @@ from typing import Final, NamedTuple
 from temporalio.api.workflowservice.v1 import ListWorkflowExecutionsRequest
 
 from effactor_interpreters.durable.engine import RunFilter
-from effactor_interpreters.durable.records.events import State
 from effactor_interpreters.durable.temporal.connection import TemporalConnection
 from effactor_interpreters.durable.temporal.executions import CLOSED, ClosedStatus, Execution
 from effactor_interpreters.durable.temporal.memo import start_of_run
+from effactor_interpreters.runtime.system.run_status import State
 
 
 def _names(statuses: Iterable[ClosedStatus]) -> str:

@@ -10,7 +10,6 @@ from temporalio.exceptions import ApplicationError, TerminatedError
 
 from effactor_interpreters.durable.engine import (
     RunFilter,
-    RunStatus,
     decode_progress,
     with_exception,
 )
@@ -26,6 +25,7 @@ from effactor_interpreters.durable.temporal.run_format import (
     why_unreadable,
 )
 from effactor_interpreters.durable.temporal.workflow_state import WorkflowDecision
+from effactor_interpreters.runtime.system.run_status import RunStatus
 from effactor_interpreters.storage.errors import StoreFailed
 from effactor_interpreters.storage.values import Values
 

@@ -31,7 +31,6 @@ from effactor_interpreters.durable.performing.performer import LOG, StepOutcome
 from effactor_interpreters.durable.performing.run_steps import PermitStep
 from effactor_interpreters.durable.records.events import JournalEvent, to_json
 from effactor_interpreters.durable.records.formats import format_of, needs_later_release, rules_of
-from effactor_interpreters.durable.records.logged_errors import traceback_of
 from effactor_interpreters.durable.records.step_errors import OutcomeUnstorable, StepStuck
 from effactor_interpreters.durable.records.steps import DurableStep
 from effactor_interpreters.durable.temporal.checkpoints import ActivityEnded, TemporalCheckpoints
@@ -51,6 +50,7 @@ from effactor_interpreters.durable.temporal.system_loop import LoopCall, SystemL
 from effactor_interpreters.durable.temporal.workflow_state import Heartbeat, StepFate, StepPhase
 from effactor_interpreters.fibers.fiber import describe_operation
 from effactor_interpreters.storage.errors import StoreFailed
+from effactor_interpreters.storage.logged_errors import traceback_of
 
 # The default delay before Temporal retries an activity that this worker has declined.
 _RETRY_DELAY: Final = timedelta(seconds=1)

@@ -21,7 +21,6 @@ from effactor.programs._errors import RunStuck
 from effactor_interpreters.durable.engine import report_unread
 from effactor_interpreters.durable.machine.state_machine import Ending
 from effactor_interpreters.durable.performing.performer import LOG
-from effactor_interpreters.durable.records.events import listed_unread
 from effactor_interpreters.durable.records.inbox_messages import StoredMessage, without_repetitions
 from effactor_interpreters.durable.temporal import memo
 from effactor_interpreters.durable.temporal.children import ChildOrder, exit_after
@@ -47,6 +46,7 @@ from effactor_interpreters.durable.temporal.workflow_state import (
     WorkflowDecision,
     WorkflowState,
 )
+from effactor_interpreters.runtime.system.run_status import listed_unread
 
 # Temporal considers a worker dead if it sends no heartbeat for this long.
 HEARTBEAT_TIMEOUT: Final = timedelta(seconds=10)

@@ -31,6 +31,7 @@ In a program:
 * `runs_in_memory`: the runs that have an id: `system.runs`, `free_start`, and their children
 * `run_contents`: decides whether a start with a used id repeats the first one
 * `runs_protocol`: `Runs`, which `system.runs` and `Durable` both satisfy
+* `run_status`: `RunStatus` and `ProgressEntry`, which both of them return
 * `retried_steps`: gives the attempts of a `retry` their key, under `run_free`
 
 Does not belong here: the data of a system (that is in `state`); its shutdown (that is in

@@ -26,7 +26,7 @@ from effactor.actors._errors import Deadlock
 from effactor.programs._errors import Livelock, RunStuck
 from effactor.programs._exits import Died, Exit, Interrupted
 from effactor.programs._signals import Signal
-from effactor_interpreters.durable.engine import RunFilter, RunStatus
+from effactor_interpreters.durable.engine import RunFilter
 from effactor_interpreters.durable.interpreter import Durable, observe
 from effactor_interpreters.durable.machine.environment import Environment
 from effactor_interpreters.durable.machine.held_exceptions import RunRaised
@@ -37,6 +37,7 @@ from effactor_interpreters.fibers.diagnosis.exception_notes import add_note
 from effactor_interpreters.runtime.persistence.stores import stores_of
 from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
 from effactor_interpreters.runtime.system.current_system import enter_system
+from effactor_interpreters.runtime.system.run_status import RunStatus
 from effactor_interpreters.simulation.reports.explain import SWEEP
 from effactor_interpreters.simulation.reports.observed_steps import ProcessDeath
 from effactor_interpreters.simulation.sandbox.threads.calls import ThreadWait
