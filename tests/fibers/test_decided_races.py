@@ -3,11 +3,11 @@
 from itertools import count
 
 import pytest
-from every_interpreter import in_every_interpreter
+from every_interpreter import in_every_interpreter, live, simulation
 
-from effactor import Timeout, at_least, free_sleep, gather, program, pure, race
+from effactor import Timeout, at_least, free_call, free_sleep, gather, program, pure, race
 from effactor.coordination import Semaphore
-from effactor.programs import first_success, never
+from effactor.programs import first_success, never, scoped
 
 WAYS = {
     "race": race,
@@ -77,3 +77,12 @@ def test_a_loop_of_races_does_not_defer_its_timeout_for_ever(interpreter):
     with pytest.raises(Timeout):
         interpreter(races_for_ever().timeout(5))
     assert ended == {0, 1, 2}
+
+
+@pytest.mark.parametrize("interpreter", [live, simulation])
+def test_an_inner_timeout_releases_no_fork_that_an_earlier_outer_one_holds(interpreter):
+    begun = []
+    inner = decided().then(free_call(begun.append, "late").fork()).then(never())
+    with pytest.raises(Timeout):
+        interpreter(scoped(inner.timeout(5).attempt().then(never())).timeout(3))
+    assert begun == []

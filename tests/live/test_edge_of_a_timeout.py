@@ -432,6 +432,20 @@ def test_a_branch_hands_on_the_results_of_two_forks_that_have_them_at_the_deadli
     assert handed_on == ["item", "item"]
 
 
+def test_a_late_call_delivers_its_item_if_it_ends_while_a_sibling_gets_its_result():
+    first, sibling, late = (Slot(is_fed=True) for _ in range(3))
+
+    async def body(system):
+        late.feed()
+        taking = (await ask(system, first)).then(await call(system, late)).map(late.deliver)
+        workflow = gather([taking, await call(system, sibling)]).timeout(DEADLINE)
+        await outcome_after_a_block(system, workflow, [first, sibling])
+
+    Live().run(body)
+    assert late.items.empty()
+    assert late.is_delivered
+
+
 def test_a_new_branch_leaves_the_item_of_a_queue():
     async def body(system):
         jobs = Queue()

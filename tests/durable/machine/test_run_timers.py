@@ -2,6 +2,9 @@
 
 import pytest
 
+from effactor import free_sleep, race
+from effactor.interpreters import step
+from effactor.programs import never
 from effactor_interpreters.durable.machine.timers import RunTimer, RunTimers
 from effactor_interpreters.durable.records.events import RunWait, TimeoutRank
 
@@ -37,6 +40,20 @@ def test_timeouts_begin_anew_and_sleeps_keep_their_dates() -> None:
     assert (sleep.due, timeout.due) == (20, 105)
     assert timers.due_by(104) == [sleep]
     assert timers.due_by(105) == [sleep, timeout]
+
+
+def test_a_restarted_timeout_waits_for_the_losers_of_a_race_that_has_begun_since() -> None:
+    stepping = step(free_sleep(1).then(race(free_sleep(1), never().ensure(never()))))
+    timers = RunTimers()
+    timeout = add(timers, "t", 5, "1")
+    timeout.program = stepping._fiber
+    assert not timeout.waits_for_losers()
+    for _ in range(2):  # the two sleeps
+        stepping.requests[0].answer()
+    assert not timeout.waits_for_losers()
+    timers.restart_timeouts(100)
+    assert timeout.waits_for_losers()
+    stepping.close()
 
 
 def test_a_timeout_can_be_closed_twice() -> None:
