@@ -31,7 +31,7 @@ class Outage(SimplePlugin):
     """While `is_on`, the server seems to refuse the workers: at their start, and at their polls."""
 
     def __init__(self) -> None:
-        super().__init__("outage")
+        super().__init__("outage")  # pyright: ignore[reportUnknownMemberType]
         self.is_on = False
         self.may_poll = Event()
         self.may_poll.set()

@@ -29,7 +29,11 @@ def sent_during(state_at: Callable[[float], Heartbeat], confirmed_at: float = -1
     """Follow a step for a virtual minute, as its activity does."""
     sent: Sent = []
     now = 0.0
-    sdk = Mock(heartbeat=lambda *details: sent.append((round(now, 2), Heartbeat(*details))))
+
+    def record(*details: Any) -> None:
+        sent.append((round(now, 2), Heartbeat(*details)))
+
+    sdk = Mock(heartbeat=record)
     sdk.info().heartbeat_timeout = workflow.HEARTBEAT_TIMEOUT
     with patch.multiple(heartbeats, activity=sdk, time=Mock(monotonic=lambda: now)):
         schedule = heartbeats.Heartbeats()
