@@ -7,6 +7,7 @@ import json
 import logging
 import os
 import sys
+import time
 from collections.abc import Callable, Generator
 from contextlib import redirect_stdout, suppress
 from typing import TYPE_CHECKING, Any, Final, TextIO, cast, override
@@ -34,6 +35,7 @@ MAX_LINE_WIDTH: Final = 1_000
 """The maximum length of a line that shows stored data. Stored values can be very large."""
 
 _WIDTH_WITHOUT_TERMINAL: Final = 120
+_REDRAW_INTERVAL: Final = 0.1  # seconds
 
 
 class WrongInput(click.ClickException):
@@ -236,16 +238,22 @@ level_option: Final = click.option(
 
 
 @contextmanager
-def progress(label: str, total: int | None) -> Generator[Callable[[int], None]]:
+def progress(
+    label: str, total: int | None, *, may_prompt: bool = False
+) -> Generator[Callable[[int], None]]:
     """Show a progress bar while the block runs, if stderr is a terminal.
 
     Yield a function that sets the number of completed items. *total* is None if it is unknown.
+
+    *may_prompt* means that a debugger may use the terminal inside the block. The bar is then drawn
+    only by calls of that function, and leaves the streams and the cursor alone. A single item gets
+    no bar.
     """
     from rich import progress as bars
     from rich.console import Console
 
     console = Console(stderr=True)
-    if not console.is_terminal:
+    if not console.is_terminal or (may_prompt and total == 1):
         # We avoid `Progress(disable=True)`, because in older releases of rich its `stop` prints an
         # empty line. This branch can be removed once we require a release with the fix, such as:
         # https://github.com/Textualize/rich/blob/v15.0.0/rich/progress.py
@@ -262,8 +270,21 @@ def progress(label: str, total: int | None) -> Generator[Callable[[int], None]]:
         transient=True,
         # Rich redirects `print` to the progress bar's stream, which is stderr. Prevent that if
         # stdout is a pipe or a file, or the user's output would be missing from it.
-        redirect_stdout=sys.stdout.isatty(),
+        redirect_stdout=sys.stdout.isatty() and not may_prompt,
+        redirect_stderr=not may_prompt,
+        auto_refresh=not may_prompt,
     )
+    drawn_at = time.monotonic()
+
+    def show(done: int) -> None:
+        nonlocal drawn_at
+        bar.update(task, completed=done)
+        if may_prompt and time.monotonic() - drawn_at > _REDRAW_INTERVAL:
+            bar.refresh()
+            drawn_at = time.monotonic()
+
     with bar:
         task = bar.add_task(label, total=total)
-        yield lambda done: bar.update(task, completed=done)
+        if may_prompt:
+            console.show_cursor()
+        yield show

@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from effactor.cli import _console as console
+from effactor.cli._ages import time_in
 from effactor.cli._console import (
     FAILURE,
     SUCCESS,
@@ -13,7 +14,8 @@ from effactor.cli._console import (
 )
 from effactor.cli._run_databases import StoredRuns, run_on_database
 from effactor.cli._targets import load, load_module
-from effactor_interpreters.durable.checking import CheckedRuns, check_runs
+from effactor.programs._runs import check_run_id
+from effactor_interpreters.durable.checking import CheckedRuns, check_chosen_runs, check_runs
 from effactor_interpreters.durable.machine.python_cleanup import RefusedBlock
 from effactor_interpreters.durable.performing.performer import LOG
 from effactor_interpreters.durable.records.programs import programs_in
@@ -21,6 +23,10 @@ from effactor_interpreters.durable.records.programs import programs_in
 _NOT_COVERED: Final = (
     "not covered: what lies ahead of a run, what a run does until the deploy, and the bodies "
     "of steps and of load_state"
+)
+_NOT_COVERED_BY_CHOSEN_RUNS: Final = (
+    "not covered: other runs, persistent actors, what these runs have not reached, and the bodies "
+    "of steps"
 )
 
 
@@ -30,6 +36,8 @@ def check(
     store: str | None,
     *,
     as_json: bool,
+    ids: tuple[str, ...],
+    since: str | None,
     known_renames: Mapping[str, object] | None = None,  # from the settings of a Django project
     **targets: str | None,
 ) -> int:
@@ -37,6 +45,31 @@ def check(
     options: dict[str, Any] = {"renames": known_renames}
     options |= {name: load(target) for name, target in targets.items() if target}
     checks_steps = "actors" in options or "handlers" in options
+
+    started = None if since is None else time_in(since)
+    has_chosen_runs = bool(ids) or started is not None
+    replayed = 0
+
+    async def check_chosen(stored: StoredRuns) -> CheckedRuns:
+        named = dict.fromkeys(check_run_id("--id", run) for run in ids)
+        recent = [] if started is None else await stored.durable.runs(since=started)
+        runs = named | dict.fromkeys(status.id for status in recent)
+        with console.progress("runs", len(runs), may_prompt=True) as show:
+
+            def count_run() -> None:
+                nonlocal replayed
+                replayed += 1
+                show(replayed)
+
+            return await check_chosen_runs(
+                stored.engine,
+                stored.environment,
+                stored.durable._store,
+                runs,
+                checks_steps=checks_steps,
+                may_be_pruned=runs.keys() - named.keys(),
+                on_progress=count_run,
+            )
 
     async def check_all(stored: StoredRuns) -> CheckedRuns:
         numbers = itertools.count(1)
@@ -51,7 +84,8 @@ def check(
 
     LOG.addFilter(_hide_refused_blocks)
     try:
-        stuck = run_on_database(database, check_all, programs, store=store, **options)
+        request = check_chosen if has_chosen_runs else check_all
+        stuck = run_on_database(database, request, programs, store=store, **options)
     finally:
         LOG.removeFilter(_hide_refused_blocks)
     data: list[dict[str, object]] = []
@@ -65,6 +99,11 @@ def check(
         lines = lines or ["the code fits all runs"]
         lines.append(f"apart from that, stuck at an exception: {len(stuck.raised):,}")
         lines += [f"  {error}" for error in stuck.raised.values()]
+    if has_chosen_runs:
+        lines = lines or ["the code fits all runs" if replayed else "no run has started since then"]
+        lines += [f"replayed runs: {replayed:,}", _NOT_COVERED_BY_CHOSEN_RUNS]
+        print_result(data, *lines, as_json=as_json)
+        return FAILURE if stuck else SUCCESS
     lines = lines or ["no run would be stuck"]
     actors = stuck._actors
     if actors.read:

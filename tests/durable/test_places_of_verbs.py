@@ -38,7 +38,7 @@ def test_durable_has_each_verb_of_the_engines() -> None:
         for name in methods_of(Engine)
         if list(signature(getattr(Engine, name)).parameters) == ["self", "run"]
     }
-    missing = about_one_run - methods_of(Durable) - {"snapshot"}
+    missing = about_one_run - methods_of(Durable) - {"snapshot", "ended_journal"}
     assert not missing, f"add {missing} to `Durable` in durable/interpreter.py"
 
 

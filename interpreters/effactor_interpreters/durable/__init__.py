@@ -7,6 +7,7 @@ Each group imports only from itself and the groups below it. The API:
   for an address
 * `pages`: runs in a browser and in a notebook
 * `checking`: `Durable.check`, which replays the unfinished runs before a deployment
+* `ended_checking`: for `check`, replays a run that has ended, and compares its outcome
 * `actor_checking`: for `check`, decodes what persistent actors have stored, and counts the problems
 * `step_checking`: for `check`, decodes the checkpoints and records of steps that a run may repeat
 * `system_runs`: the open `Durable`s of a system, for its shutdown, its dump and the gauges

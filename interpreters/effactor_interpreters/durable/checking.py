@@ -1,18 +1,22 @@
 """`Durable.check`: replay the unfinished runs with the current code, without running any step.
 
 `step_checking` adds what repeated steps read, and `actor_checking` the values of persistent actors.
+With `ids=`, we replay only those runs, and `ended_checking` takes the ones that have ended.
 """
 
 import asyncio
 import math
-from collections.abc import Callable
+from collections.abc import Callable, Collection, Generator, Iterable
+from contextlib import suppress
 from itertools import chain, repeat
 from typing import TYPE_CHECKING, Final, final, override
 
+from effactor._internal.context_managers import contextmanager
 from effactor._internal.quoting import quoted
 from effactor.programs._errors import RunStuck
 from effactor.topics._errors import Undecodable
 from effactor_interpreters.durable.actor_checking import CheckedActors, check_actors
+from effactor_interpreters.durable.ended_checking import check_ended_run
 from effactor_interpreters.durable.engine import (
     Engine,
     PendingRound,
@@ -43,7 +47,8 @@ if TYPE_CHECKING:
 class CheckedRuns(dict[str, RunStuck]):
     """The error of each run that the code does not fit, by run id.
 
-    That includes a run that is past a timeout which the code has shortened or added.
+    That includes a run that is past a timeout which the code has shortened or added. With `ids=`,
+    it includes a run that has ended, and whose replay takes other steps or has another outcome.
     A do-block that every new run would refuse has an entry too, whose key is its file and line. So
     has each reason for which states, timers or outbox entries of persistent actors cannot be read.
 
@@ -56,6 +61,8 @@ class CheckedRuns(dict[str, RunStuck]):
         super().__init__()
         self.raised: dict[str, RunStuck] = {}
         self._actors = CheckedActors()
+        # Such a handler may have acted, and would do so for each further run.
+        self._has_met_plain_answer = False
 
 
 class _UnreadableValues(RunStuck):
@@ -112,23 +119,13 @@ async def check_runs(
         errors[f"{step.file}:{step.line}"] = RefusedBlock(step.block, step.refusal)
     for run in await engine.unfinished_ids():
         on_progress()
-        try:
+        # A `LookupError` means that the run ended and was pruned after we listed it.
+        with suppress(LookupError), _reporting(run, errors, environment):
             snapshot = await engine.snapshot(run)
             if snapshot is not None:
                 await _check_run(run, snapshot, environment, steps, checks_steps=checks_steps)
-        except RunRaised as raised:
-            errors.raised[run] = raised.for_caller(environment.programs.values)
-        except CodeMismatch as mismatch:
-            errors[run] = mismatch.for_caller()
-        except PlainAnswerInCheck as error:
-            errors[run] = RunStuck(run, error.reason)
-            break  # the handler may have acted, and would do so for each further run
-        except RunStuck as error:
-            errors[run] = error
-        except RunTooNew as error:
-            errors[run] = _UncheckedRun(run, f"it {needs_later_release(error.format)}")
-        except LookupError:
-            continue  # the run ended and was pruned after we listed it
+        if errors._has_met_plain_answer:
+            break
     for pending in await engine.pending_rounds():
         try:
             _check_round(pending, environment)
@@ -148,6 +145,67 @@ async def check_runs(
             key = f"{problem.noun} of {problem.kind} ({number})"
             errors[key] = _UnreadableValues(problem.first_actor, problem.describe())
     return errors
+
+
+async def check_chosen_runs(
+    engine: Engine,
+    environment: Environment,
+    store: Store | None,
+    runs: Iterable[str],
+    *,
+    checks_steps: bool,
+    may_be_pruned: Collection[str] = (),
+    on_progress: Callable[[], None] = lambda: None,
+) -> CheckedRuns:
+    """Like `check_runs`, but replay only *runs*, also if they have ended, and check nothing else.
+
+    An unknown id raises `LookupError`, unless it is in *may_be_pruned*. *on_progress* is called
+    after each run that we have found.
+    """
+    errors = CheckedRuns()
+    steps = StepChecker(engine, store, environment.programs.values)
+    for run in runs:
+        try:
+            with _reporting(run, errors, environment):
+                await _check_any_run(run, engine, environment, steps, checks_steps=checks_steps)
+        except LookupError:
+            if run not in may_be_pruned:
+                raise
+            continue
+        on_progress()
+        if errors._has_met_plain_answer:
+            break
+    return errors
+
+
+async def _check_any_run(
+    run: str, engine: Engine, environment: Environment, steps: StepChecker, *, checks_steps: bool
+) -> None:
+    # The loop repeats if the run ends between the two reads.
+    while (journal := await engine.ended_journal(run)) is None:
+        snapshot = await engine.snapshot(run)
+        if snapshot is not None:
+            await _check_run(run, snapshot, environment, steps, checks_steps=checks_steps)
+            return
+    await check_ended_run(run, journal, environment)
+
+
+@contextmanager
+def _reporting(run: str, errors: CheckedRuns, environment: Environment) -> Generator[None]:
+    """Add the problem that the check of *run* raises to *errors*."""
+    try:
+        yield
+    except RunRaised as raised:
+        errors.raised[run] = raised.for_caller(environment.programs.values)
+    except CodeMismatch as mismatch:
+        errors[run] = mismatch.for_caller()
+    except PlainAnswerInCheck as error:
+        errors[run] = RunStuck(run, error.reason)
+        errors._has_met_plain_answer = True
+    except RunStuck as error:
+        errors[run] = error
+    except RunTooNew as error:
+        errors[run] = _UncheckedRun(run, f"it {needs_later_release(error.format)}")
 
 
 def _check_round(pending: PendingRound, environment: Environment) -> None:

@@ -306,6 +306,13 @@ class Engine(Protocol):
         """
         ...
 
+    async def ended_journal(self, run: str) -> Sequence[JournalEvent] | None:
+        """Read the journal of a run, with its "end" event, or return None if the run is unfinished.
+
+        Raise `RunStuck` if the stored data cannot be read.
+        """
+        ...
+
     async def prune(self, seconds: float, store: Store | None) -> Pruned:
         """Delete the runs that ended more than *seconds* ago.
 

@@ -38,7 +38,7 @@ from effactor_interpreters.durable.machine.held_exceptions import (
     stuck_descendants_error,
 )
 from effactor_interpreters.durable.machine.repeatable_steps import SINCE_START
-from effactor_interpreters.durable.machine.state_machine import DAMAGED, TERMINATED, Machine
+from effactor_interpreters.durable.machine.state_machine import DAMAGED, TERMINATED, Ending, Machine
 from effactor_interpreters.durable.performing.performer import LOG
 from effactor_interpreters.durable.performing.permits import LimitWaits
 from effactor_interpreters.durable.performing.run_steps import awaited_limits
@@ -59,7 +59,7 @@ from effactor_interpreters.durable.temporal.checkpoints import (
     checkpoint_prefix,
     prune_checkpoints,
 )
-from effactor_interpreters.durable.temporal.children import exit_after
+from effactor_interpreters.durable.temporal.children import exit_after, interrupted_exit
 from effactor_interpreters.durable.temporal.connection import (
     CONNECT_TIMEOUT,
     TemporalConnection,
@@ -748,6 +748,20 @@ class TemporalEngine:
         if last.alarm is not None and last.alarm // 1 in listed:
             listed[listed.index(last.alarm // 1)] = last.alarm
         return snapshot._replace(timers=StoredTimers.of_waits(listed, last.alarm))
+
+    async def ended_journal(self, run: str) -> list[JournalEvent] | None:
+        """Read the journal of a run, with an "end" event, or return None if it is unfinished.
+
+        Raise `RunStuck` if the history cannot be read.
+        """
+        reader = await WorkflowReader.of(self._connection, run)
+        if reader.description.state == "running":
+            return None
+        state = await _checked_state(reader)
+        ending = None if state.last is None else state.last.ending
+        if ending is None:  # the workflow was terminated, or Temporal has ended it
+            ending = Ending("cancelled", TERMINATED, interrupted_exit())
+        return [*state.journal, ending.as_event(len(state.journal), _closed_at(reader.description))]
 
     async def prune(self, seconds: float, store: Store | None) -> Pruned:
         """Delete the runs that ended more than *seconds* ago.
