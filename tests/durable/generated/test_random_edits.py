@@ -1,8 +1,12 @@
-"""Random programs, edited at random times: no run is silently wrong, and tunings continue."""
+"""Random programs, edited at random times: no run is silently wrong, and tunings continue.
+
+For a run that has ended, the oracle is a new run of the edited program.
+"""
 
 import asyncio
 import time
 from collections import Counter
+from collections.abc import Callable, Coroutine
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
@@ -23,8 +27,11 @@ from durable.generated.random_workflows import (
     TUNINGS,
     Node,
     Outside,
+    changing_workflows,
     edits_of,
     looping_workflows,
+    racing_workflows,
+    raising_workflows,
     steady_workflows,
     workflows_with_parcels,
 )
@@ -33,10 +40,20 @@ from hypothesis import event, given, settings
 from hypothesis import strategies as st
 from lives import as_main, events_of, outsider, process
 
-from effactor import Actor, ActorSystem, Do, actormethod, virtual
+from effactor import (
+    Actor,
+    ActorSystem,
+    Do,
+    Program,
+    actormethod,
+    free_wait_for_signal,
+    program,
+    virtual,
+)
 from effactor.durable import CheckedRuns, Durable
 from effactor.errors import RunStuck, Undecodable
 from effactor.interpreters import simulate
+from effactor.programs import Again, free_patched
 
 pytestmark = pytest.mark.search
 
@@ -336,3 +353,126 @@ def test_no_series_of_deployments_leaves_a_run_that_no_version_continues(
     versions: list[Deployment],
 ) -> None:
     assert_that_a_version_continues(versions)
+
+
+# ------------------------------------------------------------ runs that have ended
+
+
+def simulated_value[T](scenario: Callable[[], Coroutine[Any, Any, T]]) -> T:
+    ended = simulate(scenario, jitter=0, max_delay=0)
+    if ended.error is not None:
+        raise ended.error
+    assert ended.value is not None
+    return ended.value
+
+
+async def replay_after_edit(old: Node, new: Node) -> str:
+    """End a run of *old*, and replay it with *new*. Without a report, both must act alike."""
+    outside = WatchedOutside()
+    main = as_main(outside.program(old))
+    async with process(main) as durable:
+        await durable.start(main(), id="r")
+        result = await finish(durable)
+    reference = with_stored_bugs(new, outside)
+    calls_before = outside.calls
+    async with outsider(as_main(outside.program(new))) as other:
+        named = await other.check(ids=["r"])
+    assert outside.calls == calls_before
+    if named:
+        return "reported"
+
+    fresh = Outside()
+    main = as_main(fresh.program(reference))
+    async with process(main, path="fresh.db") as durable:
+        await durable.start(main(), id="r")
+        assert await finish(durable) == result
+    assert Counter(outside.effects) == Counter(fresh.effects)
+    return "same"
+
+
+@settings(max_examples=sample(gate=20, campaign=60), deadline=None)
+@given(steady_workflows(), st.data())
+def test_an_edit_that_changes_an_ended_run_is_reported(old: Node, data: st.DataObject) -> None:
+    event(simulated_value(partial(replay_after_edit, old, data.draw(edits_of(old, CHANGES)))))
+
+
+@settings(max_examples=sample(gate=10, campaign=30), deadline=None)
+@given(steady_workflows(), st.data())
+def test_a_tuning_of_an_ended_run_is_not_reported(old: Node, data: st.DataObject) -> None:
+    new = data.draw(edits_of(old, TUNINGS))
+    assert simulated_value(partial(replay_after_edit, old, new)) == "same"
+
+
+class Life(NamedTuple):
+    """How a run begins, and what an operator does to it.
+
+    Attributes:
+        form: What surrounds the workflow: "plain", "again", "rounds" or "patched".
+        stop: The verb that the operator applies after *seconds*, or "".
+        repairs: The verbs that the operator tries first when the run is stuck.
+    """
+
+    form: str
+    stop: str
+    seconds: float
+    repairs: list[str]
+
+
+LIVES = st.builds(
+    Life,
+    st.sampled_from(["plain", "again", "rounds", "patched"]),
+    st.sampled_from(["", "", "cancel", "terminate"]),
+    DEPLOY_TIMES,
+    st.lists(st.sampled_from(["resume", "resume", "fail", "cancel", "terminate"]), max_size=3),
+)
+
+
+async def end_with_an_operator(durable: Durable, life: Life) -> None:
+    if life.stop:
+        await asyncio.sleep(life.seconds)
+        with suppress(RunStuck):  # the cancellation has to wait for a repair
+            await getattr(durable, life.stop)("r")
+    for verb in [*life.repairs, *["fail"] * 10, "terminate"]:
+        with suppress(Exception):  # the workflow may fail with any error
+            await durable.result("r")
+        if (await durable.status("r")).state != "stuck":
+            return
+        with suppress(ValueError, RunStuck):  # the run's state may refuse the verb
+            await getattr(durable, verb)("r")
+
+
+async def replay_unchanged(workflow: Node, life: Life) -> str:
+    outside = Outside()
+
+    @program
+    def main(*, is_last: bool) -> Do[object, Any]:
+        if life.form == "rounds":
+            yield from free_wait_for_signal("round")
+        if life.form == "patched" and not (yield from free_patched("the workflow")):
+            return "the old code"
+        result = yield from outside.unguarded(workflow)
+        return result if is_last else Again(main(is_last=True))
+
+    call: Program[object, Any] = main(is_last=life.form != "again")
+    async with process(main) as durable:
+        for _ in range(2 if life.form == "rounds" else 1):
+            if life.form == "rounds":
+                await durable.signal("r", "round", start=call)
+            else:
+                await durable.start(call, id="r")
+            await end_with_an_operator(durable, life)
+        state = (await durable.status("r")).state
+    calls_before = outside.calls
+    async with outsider(main) as other:
+        named = await other.check(ids=["r"])
+    assert named == {}
+    assert outside.calls == calls_before
+    return state
+
+
+@settings(max_examples=sample(gate=30, campaign=100), deadline=None)
+@given(raising_workflows() | racing_workflows() | changing_workflows(), LIVES)
+def test_unchanged_code_gets_no_report_however_its_run_has_ended(
+    workflow: Node, life: Life
+) -> None:
+    event(simulated_value(partial(replay_unchanged, workflow, life)))

@@ -340,6 +340,8 @@ def test_the_command_knows_the_database_and_the_workflows(project: Project) -> N
     worker.send_signal(signal.SIGTERM)
     assert worker.wait(TIMEOUT) == 0
     assert project.effactor("check").startswith("no run would be stuck\n")
+    assert "fits all runs\nreplayed runs: 1\n" in project.effactor("check", "--id", "a")
+    assert "replayed runs: 2\n" in project.effactor("runs", "check", "--since", "1d")
     assert "DATABASE" not in project.effactor("ui", "--help")
     assert not re.search(r"MODULE|shop\.db", project.effactor("check", "--help"))
     assert "manage.py effactor runs resume order-7" in project.effactor("runs", "resume", "--help")

@@ -23,6 +23,14 @@ async def stuck_runs(path: Path) -> dict[str, RunStuck]:
         return await durable_of(system, path).check()
 
 
+async def replayed_runs(path: Path) -> dict[str, RunStuck]:
+    async with ActorSystem("shop") as system:
+        durable = durable_of(system, path)
+        runs = await durable.runs()
+        assert "succeeded" in {run.state for run in runs}
+        return await durable.check(ids=[run.id for run in runs])
+
+
 @pytest.mark.thorough
 @pytest.mark.parametrize("journal", sorted(JOURNALS.glob("*.sql")), ids=lambda path: path.stem)
 def test_the_runs_of_a_release_continue(
@@ -35,6 +43,7 @@ def test_the_runs_of_a_release_continue(
         returned = """kind = 'step' AND is_settled AND body LIKE '{"$ok"%'"""
         stored = set(db.execute(f"SELECT run, key FROM events WHERE {returned}"))  # noqa: S608
     assert asyncio.run(stuck_runs(path)) == {}
+    assert asyncio.run(replayed_runs(path)) == {}
     migrate(path)  # the simulation copies the file into a store that it has opened already
 
     expected = json.loads(journal.with_suffix(".json").read_text(encoding="utf-8"))

@@ -28,6 +28,7 @@ from releases.released_features import (
     durable_of,
     finish,
     new_system,
+    waiting,
 )
 from releases.released_runs import JOURNALS, dump, load
 from releases.released_stores import RELEASES, histories_of, states_of
@@ -41,13 +42,16 @@ from releases.versions import FORMAT_6, FORMAT_7, FORMAT_8, OLDEST, code_of, env
 from temporal_node import TemporalNode
 from temporal_servers import replay_histories
 
-from effactor import ActorSystem, SendOptions, free_ask, virtual
-from effactor.errors import EffactorError
+from effactor import ActorSystem, SendOptions, free_ask, handle, virtual
+from effactor.durable import Durable
+from effactor.errors import EffactorError, RunStuck
+from effactor.programs import Signal
 from effactor_interpreters.durable.interpreter import observe
 from effactor_interpreters.durable.machine.state_machine import Machine
 from effactor_interpreters.durable.step_codec import StepCodec
 
 THIS_RELEASE: Final = JOURNALS / NEWEST
+UNFINISHED: Final = ("running", "stuck")
 NOT_IN_JOURNALS: Final[dict[str, set[str]]] = {
     "tags of values": {"$frozendict", "$sentinel"},  # the samples must open on Python 3.14 too
     "kinds of needs": {"address"},  # it needs Redis
@@ -74,11 +78,39 @@ def json_of(path: Path) -> Any:
     return json.loads(text_of(path))
 
 
+def reports_of_ended_runs(stores: Stores) -> dict[str, RunStuck]:
+    """Replay each ended run with the code that has ended it."""
+
+    async def check() -> dict[str, RunStuck]:
+        async with new_system() as system:
+            durable = durable_of(system, stores)
+            ended = {run.id for run in await durable.runs()}
+            ended -= {run.id for state in UNFINISHED for run in await durable.runs(state)}
+            assert "other steps" in ended
+            reports = await durable.check(ids=sorted(ended - {"plain answer"}))
+        async with new_system() as system:
+            handlers: Any = handle(Signal)(lambda _: "plain")
+            durable = Durable(system, stores.runs, [waiting], handlers=handlers)
+            return reports | await durable.check(ids=ended & {"plain answer"})
+
+    Deployed.number = LAST
+    return asyncio.run(check())
+
+
+@pytest.mark.thorough
+@each_release
+def test_the_ended_runs_of_a_release_get_no_report(release: Path, tmp_path: Path) -> None:
+    path = tmp_path / "service.db"
+    load(text_of(release / "sqlite.sql"), path)
+    assert reports_of_ended_runs(Stores(str(path), str(path))) == {}
+
+
 @each_release
 def test_a_service_continues_on_sqlite(release: Path, tmp_path: Path) -> None:
     path = tmp_path / "service.db"
     load(text_of(release / "sqlite.sql"), path)
     assert asyncio.run(finish(Stores(str(path), str(path)))) == json_of(release / "sqlite.json")
+    assert reports_of_ended_runs(Stores(str(path), str(path))) == {}
     assert sqlite_layout(path) == sqlite_layout(tmp_path / "new.db")
 
 
@@ -90,6 +122,7 @@ def test_a_service_continues_on_postgres(
 
     with psycopg.connect(postgres_url) as connection:
         connection.execute((release / "postgres.sql").read_bytes())
+    assert reports_of_ended_runs(Stores(postgres_url, postgres_url)) == {}
     ends = asyncio.run(finish(Stores(postgres_url, postgres_url)))
     assert ends == json_of(release / "postgres.json")
     new_layout = postgres_layout(postgres_server, postgres_server.new_database())
@@ -122,6 +155,7 @@ def test_a_service_continues_on_temporal(
     variables = environment_for(code_of(commit, tmp_path_factory.getbasetemp()))
     subprocess.run([sys.executable, "-c", BEGIN, *stores], env=variables, cwd=tmp_path, check=True)
     ends = asyncio.run(finish(stores))
+    assert reports_of_ended_runs(stores) == {}
     on_sqlite = json_of(JOURNALS / samples / "sqlite.json")
     only_on_sql = {"edited", "filling", "rounds", "not begun", "terminated", "progress"}
     # The id of that child has a random part.
