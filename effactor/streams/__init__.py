@@ -4,6 +4,7 @@
 #
 # * `_stream`: `Stream`, its methods and the checks of their arguments; the other modules run them
 # * `_sources`: `stream_of`, `received`, `replies` and `every`
+# * `_own_context`: the context variables of a generator that a stream advances
 # * `_steps`: `map`, `filter`, `scan`, `take`, and `flat_map` without concurrency
 # * `_concurrent`: `merge`, `traverse`, `batch` and `throttle`
 # * `_combining`: `zip`, and `flat_map` with concurrency

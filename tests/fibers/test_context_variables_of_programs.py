@@ -31,7 +31,7 @@ from effactor import (
     zip_,
 )
 from effactor.interpreters import step
-from effactor.programs import never
+from effactor.programs import Again, never
 from effactor.streams import stream_of
 
 TENANT = ContextVar("tenant")  # it has no default, so only a token can unset it
@@ -363,6 +363,62 @@ def test_a_generator_that_a_stream_advances_has_its_own_variables(interpreter, w
 
     items = stream_of(wrap(rows())).traverse(with_tenant, 2).to_list()
     assert interpreter(items) == [("of the generator", "nobody")] * 3
+
+
+class Report:
+    def __init__(self, endings):
+        self._endings = endings
+
+    def __iter__(self):
+        with TENANT.set("of the generator"):
+            try:
+                yield from range(9)
+            finally:
+                self._endings.append(TENANT.get("nobody"))
+
+
+@pytest.mark.parametrize("wrap", [iter, lambda report: report], ids=["generator", "iterable"])
+@pytest.mark.parametrize("is_kept", [False, True])
+def test_a_generator_that_a_stream_leaves_early_ends_in_its_own_context(wrap, is_kept):
+    endings = []
+    kept = []
+
+    @program
+    def first_two():
+        items = stream_of(wrap(Report(endings)))
+        kept.extend([items] * is_kept)
+        return (yield from items.take(2).to_list())
+
+    assert live(first_two()) == [0, 1]
+    kept.clear()
+    assert endings == ["of the generator"]
+
+
+@program
+def rounds(seen):
+    seen = [*seen, TENANT.get("nobody")]
+    TENANT.set(f"round {len(seen)}")
+    yield from pure(None)
+    return seen if len(seen) == 3 else Again(rounds(seen))
+
+
+def in_a_run_of_a_handler(workflow):
+    class Runner(Actor):
+        async def on_receive(self, message):
+            return await self.context.system.run_free(workflow)
+
+    async def body(system):
+        return await (await system.spawn(Runner)).ask("go")
+
+    return Live().run(body)
+
+
+@pytest.mark.parametrize(
+    "interpreter", [live, simulation, dry, run_free, as_a_run_in_memory, in_a_run_of_a_handler]
+)
+def test_a_round_in_memory_has_the_variables_of_the_round_before_it(interpreter):
+    assert interpreter(rounds([])) == ["nobody", "round 1", "round 2"]
+    assert has_no_trace_of_a_workflow()
 
 
 @pytest.mark.parametrize("call", [free_call, free_thread])

@@ -21,7 +21,7 @@ end after their deadline, and no fixed number is enough in each order of the sim
 """
 
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, Protocol, cast, final
+from typing import TYPE_CHECKING, NamedTuple, Protocol, cast, final
 
 from effactor.programs._program import Pure
 from effactor_interpreters.fibers.fork_and_join import awaited_fibers
@@ -59,7 +59,7 @@ class LastTurns:
         self._expire = expire
         self._turns = 0
         self._ready: set[Fiber] = set()  # the fibers whose turns we have last waited for
-        self._groups = groups_inside(program)
+        self._groups = open_parts(program).groups
         self._will_look = False  # true while a look is queued, and after the last one
         fibers = _fibers_inside(program, _interruptible_fibers)
         self._late_steps = LateSteps(fibers, self._look_after_ready_fibers)
@@ -121,10 +121,17 @@ def only_ending_waits(program: Fiber, groups: set[BranchGroup]) -> list[object]:
     return waits if all(getattr(wait, "is_ending", False) for wait in waits) else []
 
 
-def groups_inside(program: Fiber) -> set[BranchGroup]:
-    """Return the groups of branches for which *program* and the fibers inside it wait."""
-    waits = [each.pending for each in _fibers_inside(program, awaited_fibers)]
-    return {wait for wait in waits if isinstance(wait, BranchGroup)}
+class OpenParts(NamedTuple):
+    """The fibers of a program at its deadline, and the groups of branches for which they wait."""
+
+    fibers: set[Fiber]
+    groups: set[BranchGroup]
+
+
+def open_parts(program: Fiber) -> OpenParts:
+    fibers = _fibers_inside(program, awaited_fibers)
+    waits = [each.pending for each in fibers]
+    return OpenParts(set(fibers), {wait for wait in waits if isinstance(wait, BranchGroup)})
 
 
 def _is_decided(fiber: Fiber) -> bool:

@@ -12,6 +12,7 @@ Invariants:
 * A fiber that waits for an ask, a sleep or the like in its one turn is interrupted there. If it
   continued, it could enter a `finally` in the normal way, and be held at the step in it. Only the
   result of a call is still delivered, because it may be an item or a lock that the call has taken.
+  A `finally` that a fiber does enter in the normal way is no cleanup: we cannot see it.
 
 Rejected:
 

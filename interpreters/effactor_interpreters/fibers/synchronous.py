@@ -132,7 +132,7 @@ class VirtualOwner:
         """If *fiber* has just been woken, let it continue before the other ready fibers.
 
         The first of those still gets a turn after `FUEL` such moves, so that it does not starve.
-        Durable runs use this.
+        Durable runs and dry runs use this.
         """
         if not self._ready or self._ready[-1] is not fiber or self._ready[0] is fiber:
             return
@@ -292,9 +292,10 @@ def run_free[A](
     if handlers:
         program, table = _with_handlers(program, handlers)
     owner = VirtualOwner()
-    result: A = answer_of(owner.run(Fiber(table, owner), program))
+    fiber = Fiber(table, owner)
+    result: A = answer_of(owner.run(fiber, program))
     if type(result) is Again:
-        result = run_free(rounds_after(program, result), handlers)
+        result = fiber.context.run(run_free, rounds_after(program, result), handlers)
     check_result(result, program)
     return result
 

@@ -2,7 +2,7 @@
 
 from durable.every_engine import on_every_engine
 
-from effactor import Timeout, free_sleep, free_wait_for_signal, program, race
+from effactor import Timeout, free_call, free_sleep, free_wait_for_signal, gather, program, race
 from effactor.programs import never
 
 SECONDS = 0.5
@@ -17,6 +17,32 @@ def take_job(waits_again):
         return (yield from (either.then(never()) if waits_again else either).timeout(SECONDS))
     except Timeout:
         return "Timeout"
+
+
+LATE = []
+
+
+async def note(text):
+    LATE.append(text)
+
+
+@program
+def hand_on_and_fan_out():
+    closing = free_sleep(2 * SECONDS)
+    job = race(free_sleep(0), never().ensure(closing)).then(free_call(note, "handed on"))
+    try:
+        yield from job.then(gather([free_call(note, "late")] * 3)).timeout(SECONDS)
+    except Timeout:
+        return "Timeout"
+
+
+@on_every_engine
+async def test_after_its_deadline_a_branch_hands_its_result_on_but_new_branches_begin_no_step(
+    engine,
+):
+    LATE.clear()
+    assert await engine.finish(hand_on_and_fan_out) == "Timeout"
+    assert LATE == ["handed on"]
 
 
 async def result_after_a_restart(engine, *, waits_again):

@@ -13,6 +13,9 @@ A decided race is a result. So a due timeout is *deferred* while its program onl
 losers of races that were open when it first came due. Nothing of that is stored: a machine that has
 replayed the run finds the timeout due, and defers it again.
 
+The engines let new steps begin before a due timer fires, so that a branch can hand its result on.
+They do not wait for *late* steps, those of a branch that has begun after the deadline.
+
 Rejected:
 
 * Stored due times. A `timeout(1)` that is moved from a step to the whole program, as
@@ -28,12 +31,12 @@ from itertools import count
 from typing import TYPE_CHECKING, NamedTuple, final
 
 from effactor_interpreters.durable.records.events import RunWait, TimeoutRank
-from effactor_interpreters.fibers.ended_steps import groups_inside, only_ending_waits
+from effactor_interpreters.fibers.ancestry import fiber_and_ancestors
+from effactor_interpreters.fibers.ended_steps import OpenParts, only_ending_waits, open_parts
 from effactor_interpreters.fibers.frames import continues_with_attempt
 
 if TYPE_CHECKING:
     from effactor_interpreters.fibers.fiber import Fiber
-    from effactor_interpreters.fibers.parallel import BranchGroup
 
 
 @final
@@ -53,7 +56,7 @@ class RunTimer:
         is_outdated: Whether it is the sleep of a `free_cron` whose expression has since changed.
         paused: The fiber that waits for it, if it is the pause of a schedule.
         program: The fiber that it limits, if it is a timeout.
-        groups_when_due: The groups of branches that were open in that fiber when it was first due.
+        parts_when_due: What was open in that fiber when the timeout was first found to be due.
     """
 
     key: str
@@ -66,15 +69,24 @@ class RunTimer:
     is_outdated: bool = False
     paused: Fiber | None = None
     program: Fiber | None = None
-    groups_when_due: set[BranchGroup] | None = None
+    parts_when_due: OpenParts | None = None
+
+    def on_due(self) -> None:
+        if self.program is not None and self.parts_when_due is None:
+            self.parts_when_due = open_parts(self.program)
 
     def waits_for_losers(self) -> bool:
         """Return whether it is a timeout that must not fire yet, although it is due."""
-        if self.program is None:
+        self.on_due()
+        if self.program is None or self.parts_when_due is None:
             return False
-        if self.groups_when_due is None:
-            self.groups_when_due = groups_inside(self.program)
-        return bool(only_ending_waits(self.program, self.groups_when_due))
+        return bool(only_ending_waits(self.program, self.parts_when_due.groups))
+
+    def is_passed_by(self, fiber: Fiber) -> bool:
+        """Return whether *fiber* has begun inside this timeout after its deadline."""
+        if self.parts_when_due is None or fiber in self.parts_when_due.fibers:
+            return False
+        return self.timers.is_open(self) and self.program in fiber_and_ancestors(fiber)
 
     @property
     def is_backoff(self) -> bool:
@@ -112,6 +124,7 @@ class RunTimers:
         # Entries of closed or rescheduled timers stay in the heap until they reach the top.
         self._heap: list[_Queued] = []
         self._order = count()
+        self.passed: list[RunTimer] = []  # the timeouts that were due before the latest new event
         self.deferred: list[RunTimer] = []  # the timeouts that `defer` has taken out of the heap
 
     def __iter__(self) -> Iterator[RunTimer]:
@@ -153,7 +166,7 @@ class RunTimers:
         for timer in self:
             if timer.is_timeout and timer.due < math.inf:
                 timer.due = now + timer.seconds
-                timer.groups_when_due = None
+                timer.parts_when_due = None
         self._heap = [queued._replace(due=queued.timer.due) for queued in self._heap]
         heapq.heapify(self._heap)
 
@@ -177,6 +190,12 @@ class RunTimers:
         for timer in self._timeouts.get(position, ()):
             timer.due = now + timer.seconds
             self._queue(timer)
+
+    def note_passed(self, now: float) -> None:
+        """Note what is open in the timeouts that are due, before their programs continue."""
+        self.passed = [timer for timer in self.due_by(now) + self.deferred if timer.is_timeout]
+        for timeout in self.passed:
+            timeout.on_due()
 
     def defer(self, timeout: RunTimer) -> None:
         """Treat *timeout* as not due until `end_deferrals`."""

@@ -358,8 +358,8 @@ class Decider:
             for position in self._steps
             if position in state.in_flight and position not in state.inbox
         ]
-        has_new_steps = len(running) < len(self._steps)
-        if has_new_steps and waits_for_new_steps and (ended or due == now):
+        has_timely_steps = not all(map(machine.is_late, self._steps.keys() - running))
+        if has_timely_steps and waits_for_new_steps and (ended or due == now):
             return True
         if not running:
             return False

@@ -266,7 +266,7 @@ class ActorCell(Cell):
                 program: Program[Any, Any, Any] = work
                 self.handling: object = message
                 try:
-                    work = yield from self.run_program(program, is_handler=True)
+                    work = yield from self.run_program(program)
                     if self.handling is STASHED:
                         work = STASHED
                 finally:
@@ -290,15 +290,17 @@ class ActorCell(Cell):
     @override
     @coroutine
     def run_program(
-        self, program: Program[Any, Any, Any], *, is_handler: bool = False
+        self, program: Program[Any, Any, Any], context: Context | None = None
     ) -> Steps[Any]:
         fiber = self.system.new_fiber(self.system.table, self)
-        if is_handler and not self.system.carrier.carries_all:
+        if context is None and not self.system.carrier.carries_all:
             # Like an `async def` handler, the program works on the actor's own variables. With
-            # `propagate=True`, nothing that it sets may outlast its message.
+            # `propagate=True`, it keeps its copy, because nothing may outlast the message.
             fiber.context = self.variables
             outcome = timed_program(self, fiber.start, program)
         else:
+            if context is not None:
+                fiber.context = context
             outcome = fiber.context.run(timed_program, self, fiber.start, program)
         if outcome is None:
             outcome = yield from wait_for_program(ProgramWait(fiber))

@@ -10,11 +10,10 @@ from collections.abc import (
     Awaitable,
     Callable,
     Generator,
-    Iterable,
     Iterator,
 )
 from contextvars import copy_context
-from itertools import chain, islice, repeat
+from itertools import chain, islice
 from types import coroutine
 from typing import TYPE_CHECKING, Any, final
 
@@ -28,24 +27,11 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.system import System
 
 
-def _in_own_context(items: Iterable[object]) -> Iterator[object]:
-    """Return an iterator over *items*, whose code runs in one copy of the current context.
-
-    Several forks of a stream may advance one generator. Its variables must reach none of them, and
-    its tokens must stay valid.
-    """
-    if type(items) in {list, tuple, range}:  # they run no code of the user
-        return iter(items)
-    context = copy_context()
-    iterator = context.run(iter, items)
-    return map(context.run, repeat(next), repeat(iterator))  # type: ignore[arg-type]
-
-
 @final
 class IterableSource:
-    def __init__(self, loop: AbstractEventLoop, items: Iterable[Any]) -> None:
+    def __init__(self, loop: AbstractEventLoop, items: Iterator[Any]) -> None:
         self._loop = loop
-        self._items = _in_own_context(items)
+        self._items = items
         self._has_begun = False
 
     def _pull(self) -> Iterator[Any] | Future[Any] | None:

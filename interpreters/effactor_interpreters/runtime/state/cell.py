@@ -294,11 +294,11 @@ class Cell(OwnerInSystem, TurnTaker["System"]):
         raise NotImplementedError
 
     def run_program(
-        self, program: Program[Any, Any, Any], *, is_handler: bool = False
+        self, program: Program[Any, Any, Any], context: Context | None = None
     ) -> GeneratorCoroutine[Any, Any]:
         """Run a program on behalf of this actor. Call this only from its handlers or hooks.
 
-        *is_handler* says that a handler or hook has returned the program, and not run it.
+        *context* is that of a `run_free`. It is None for a program that the handler returns.
         """
         raise NotImplementedError
 

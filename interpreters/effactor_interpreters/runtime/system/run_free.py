@@ -1,6 +1,7 @@
 """Run a program from a coroutine: as an actor, or as a run of its own."""
 
 from collections.abc import Callable
+from contextvars import Context, copy_context
 from typing import Any
 
 from returns.result import Success
@@ -31,6 +32,7 @@ async def run_free(
     *,
     is_new: bool = True,
     on_wait: Callable[[Fiber], None] | None = None,
+    context: Context | None = None,
 ) -> Any:
     """Run a program and return its result, as `ActorSystem.run_free` describes.
 
@@ -38,13 +40,16 @@ async def run_free(
         is_new: False if the program only serves other work, as a signal or a further round does.
             A shutdown still accepts such a program while it lets programs finish.
         on_wait: Gets the fiber of a run of its own, when that first has to wait.
+        context: The context of the run's earlier round. A new run gets a copy of the current one.
     """
     system.bind()
     program = require_program("run_free", "program", program)
     _note_run_in_step()
     cell = system.current_cell()
     if cell is not None:
-        result = await cell.run_program(program)
+        if context is None:
+            context = copy_context()
+        result = await cell.run_program(program, context)
     else:
         if system.closing:
             if shutdown_of(system).is_killed:  # by the simulator, which would never resume the run
@@ -53,6 +58,10 @@ async def run_free(
         elif is_new and (finishing := system.parts.find(FinishingRuns)) is not None:
             finishing.check_accepts_run()
         run = ProgramRun(system, program)
+        if context is None:
+            context = run.fiber.context
+        else:
+            run.fiber.context = context
         system.runs[run] = None
         try:
             outcome = run.begin()
@@ -76,7 +85,7 @@ async def run_free(
         # The program returned `Again`, which asks us to run another program. `rounds_after`
         # handles any further `Again` in a loop. The first program runs outside of that loop, so
         # that ordinary programs don't pay for it.
-        return await run_free(system, rounds_after(program, result), is_new=False)
+        return await run_free(system, rounds_after(program, result), is_new=False, context=context)
     value: object = result
     # For most results, this condition saves the calls of `check_result`.
     if type(value) is Success or type(value) is Succeeded or isinstance(value, Program):
@@ -102,7 +111,7 @@ async def run_as_actor(cell: Cell, program: Program[Any, Any]) -> Any:
     check_on_loop(cell.system, "self.context")
     _note_run_in_step()
     if cell.system.current_cell() is cell:
-        return await cell.run_program(program)
+        return await cell.run_program(program, copy_context())
     if cell.state == STOPPED:
         raise ActorStopped(cell.full_path, None, why_stopped(cell))
     # The caller is a separate task, so the actor can still handle messages while the program waits.

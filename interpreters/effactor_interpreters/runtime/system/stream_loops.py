@@ -7,6 +7,7 @@ from typing import Any, Final, cast, final, override
 
 from effactor.programs._do import Do, program
 from effactor.streams._iterated import Iterated
+from effactor.streams._own_context import iterate
 from effactor.streams._sources import AwaitSource, IteratorSource, Open, Opened
 from effactor.streams._stream import Stream
 from effactor.topics._topic import Subscription
@@ -43,7 +44,7 @@ def _open(operation: Open, fiber: Fiber[Sender]) -> Opened:
         on_iterator_read(fiber, origin)
     if isinstance(origin, AsyncIterable):
         return AsyncIterableSource(system, origin, source.ahead)
-    return IterableSource(system.loop, origin)
+    return IterableSource(system.loop, iterate(source))
 
 
 def _await_source(operation: AwaitSource, fiber: Fiber[Sender]) -> object:
