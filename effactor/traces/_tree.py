@@ -48,13 +48,13 @@ class _Heading(NamedTuple):
 class _Row(NamedTuple):
     """A record, or the text for a section that has none, with all headings above it."""
 
-    position: float  # a record's step; for a text, a number between two steps
+    time: float
     headings: tuple[_Heading, ...]
     content: TraceRecord | str
 
 
 def _rows(records: Sequence[TraceRecord], shape: Shape) -> list[_Row]:
-    """Return the rows in the order of time, also those of concurrent branches."""
+    """Return the rows in the order of time. Within one instant, each section stays together."""
     serials = count(1)
 
     def rows_of(parts: Shape, outer: tuple[_Heading, ...], names: int) -> Iterator[_Row]:
@@ -62,12 +62,13 @@ def _rows(records: Sequence[TraceRecord], shape: Shape) -> list[_Row]:
         for part in parts:
             if isinstance(part, int):
                 record = records[part - 1]
-                yield _Row(part, (*outer, *map(_Heading, record.within[names:])), record)
+                yield _Row(record.time, (*outer, *map(_Heading, record.within[names:])), record)
                 continue
             section = with_stacked_modifiers(part)
             headings = (*outer, *map(_Heading, section.within[names:]))
             if section.outline:
-                yield _Row(section.after + 0.5, headings, f"{section.heading}: {section.outline}")
+                time = records[section.after - 1].time if section.after else 0.0
+                yield _Row(time, headings, f"{section.heading}: {section.outline}")
             elif section.mark and len(section.within) > names:
                 marked = (*headings[:-1], _Heading(headings[-1].text + section.mark))
                 yield from rows_of(section.parts, marked, len(section.within))
@@ -77,8 +78,9 @@ def _rows(records: Sequence[TraceRecord], shape: Shape) -> list[_Row]:
                 headings += (_Heading(section.label, next(serials)),)
                 yield from rows_of(section.parts, headings, len(section.within))
 
-    rows = rows_of(shape or range(1, len(records) + 1), (), 0)
-    return sorted(rows, key=lambda row: row.position)
+    if not shape:
+        return list(rows_of(range(1, len(records) + 1), (), 0))
+    return sorted(rows_of(shape, (), 0), key=lambda row: row.time)
 
 
 def to_text(records: Sequence[TraceRecord], shape: Shape = (), *, ending: str = "") -> str:

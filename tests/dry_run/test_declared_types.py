@@ -19,6 +19,7 @@ from effactor import (
     free_ask,
     free_call,
     free_inbox,
+    perform,
     program,
 )
 from effactor.errors import MissingAnswer
@@ -83,7 +84,7 @@ def test_an_inbox_is_answered_by_its_declared_type(declared: Any, key: Any, valu
 def test_the_error_advises_a_key_that_answers_only_the_inbox(declared: Any, key: str) -> None:
     with pytest.raises(MissingAnswer) as caught:
         dry_run(receive(declared))
-    assert caught.value.advice.endswith(f"answers={{{key}: ...}})")
+    assert caught.value.advice.endswith(f"answers={{{key}: ...}}")
 
 
 class Look(Message[int]):
@@ -101,6 +102,21 @@ type Requests = Look | Accepted
 def test_a_union_of_asks_or_effects_is_no_key(key: Any) -> None:
     with pytest.raises(TypeError, match="give each class by itself"):
         dry_run(receive(str), answers={key: 1})
+
+
+type Cost = Price
+type Fee = Cost
+type Glance = Look
+
+
+@pytest.mark.parametrize("key", [Cost, Fee])
+def test_an_alias_of_an_effect_is_its_key(key: Any) -> None:
+    assert dry_run(perform(Price()), answers={key: 7}).outcome == Succeeded(7)
+
+
+def test_an_alias_of_a_message_is_its_key() -> None:
+    asking = free_ask(ActorRef.at("/shop"), Look())
+    assert dry_run(asking, answers={Glance: 7}).outcome == Succeeded(7)
 
 
 def deferred(_context: Context) -> int:

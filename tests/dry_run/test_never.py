@@ -191,8 +191,12 @@ def test_a_signal_without_an_answer_never_comes(declared: tuple[Any, ...]) -> No
         dry_run(cancelled)
 
 
-def test_an_inbox_without_an_answer_keeps_its_zero_value() -> None:
-    assert dry_run(receive()).outcome == Succeeded("")
+@pytest.mark.parametrize("answers", [{}, {str: 7}], ids=["no answer", "an answer of another type"])
+def test_a_message_for_an_inbox_never_comes_without_an_answer(answers) -> None:
+    either = race(receive(), free_sleep(1).then(pure("no message")))
+    assert dry_run(either, answers=answers).outcome == Succeeded("no message")
+    with pytest.raises(MissingAnswer, match=r"inbox of str.*answers=\{str: \.\.\.\}"):
+        dry_run(receive(), answers=answers)
 
 
 @pytest.mark.parametrize("draw", [str, Trace.to_mermaid, Trace.to_html])

@@ -31,10 +31,11 @@ from effactor import (
 from effactor.coordination import Limit, Semaphore
 from effactor.interpreters import dry_run
 from effactor.programs import acquire_release, first_success, scoped
+from effactor.programs._program import TimedOut
 from effactor.schedules import recurs
 from effactor.traces import Trace
 from effactor.traces._record import describe_record
-from effactor_interpreters.dry_run.shape_fiber import ShapeFiber
+from effactor_interpreters.dry_run.shape_fiber import ShapeFiber, timeout_in_order
 from effactor_interpreters.fibers import fiber
 from effactor_interpreters.fibers.fiber import Fiber
 
@@ -147,7 +148,8 @@ class RandomProgram:
 
 def without_sections(value: AnyProgram) -> Trace:
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(ShapeFiber, "root", lambda table, owner, _: Fiber(table, owner))
+        timeouts = {TimedOut: lambda node, plain: timeout_in_order(node, plain).begin()}
+        patch.setattr(ShapeFiber, "root", lambda table, owner, _: Fiber(table | timeouts, owner))
         return dry_run(value)
 
 

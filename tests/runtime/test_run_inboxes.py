@@ -429,7 +429,7 @@ def test_the_last_finalizer_of_a_run_can_still_receive(interpreter, is_child) ->
         opened.append((yield from free_inbox(str)))
         yield from free_tell(opened[0].ref, "")
 
-    interpreter(free_run_child(job()) if is_child else job())
+    interpreter(free_run_child(job()) if is_child else job(), {str: ""})
     assert got == [""]
 
 
@@ -562,13 +562,12 @@ def test_a_dry_run_takes_the_message_from_the_answer_for_its_type() -> None:
     assert dry(echo(None, Device | None), {Device: Device("d9")}) == Device("d9")
     assert dry(echo(None, Literal["a", "b"]), {str: "b"}) == "b"
     assert dry(echo(None, ActorRef[str]), {ActorRef: SOME_INBOX}) == SOME_INBOX
-    assert dry(echo(7, int)) == 0
 
 
 @pytest.mark.parametrize(("kind", "key"), [(ActorRef[str], "ActorRef"), (Any, "Any")])
-def test_a_dry_run_names_the_key_for_a_type_without_a_zero_value(kind, key) -> None:
+def test_a_dry_run_names_the_key_of_an_inbox_if_nothing_ends_its_wait(kind, key) -> None:
     with pytest.raises(MissingAnswer, match=rf"answers=\{{{key}: \.\.\.\}}"):
-        dry_run(echo(None, kind))
+        dry_run(free_inbox(kind).bind(lambda inbox: inbox.receive()))
 
 
 def test_an_interpreter_of_ones_own_matches_a_tell_with_its_wait() -> None:

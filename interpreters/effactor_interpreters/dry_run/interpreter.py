@@ -54,9 +54,9 @@ def dry_run(
     the reply type of the message, or for `free_call` the return annotation. With `@safe` and
     similar decorators, the zero value is wrapped in the decorator's container, as in `Success(0)`.
     Only sleeps and timeouts advance the time, which starts at 2000-01-01. Random numbers are 0.5,
-    and UUIDs count from 1. A signal without an answer never comes, so a timeout around it expires.
-    The same holds for an answer that does not fit the signal's type. Answers have no time of
-    arrival, so in a `race` of signals, the first branch that has an answer wins.
+    and UUIDs count from 1. A signal or a message for an inbox never comes unless it has an answer,
+    so a timeout around it expires. The same holds for an answer that does not fit its type. Answers
+    have no time of arrival, so in a `race` of signals, the first branch that has an answer wins.
 
     Every actor exists until the program stops it or its parent, in any mode. From then on its
     *answers* are not used: an ask fails with `ActorStopped`, a lookup fails with `ActorNotFound`,
@@ -102,7 +102,7 @@ def dry_run(
 
     Raises:
         MissingAnswer: If an operation needs a result and has none, or if nothing ends the wait
-            for a signal or for `never()`. The error names the step. Programs cannot catch it.
+            for a signal, an inbox or `never()`. The error names the step. Programs cannot catch it.
         Livelock: If the program needs more than *limit* operations, or loops without operations.
         TypeError: If a key of *answers* can match no operation, if the result is a program, or if
             a statement builds a program and lacks its `yield from`.
@@ -167,7 +167,7 @@ class Recorder(VirtualOwner):
         path: The program's own path.
         records: The trace so far.
         fiber: The running fiber. Each record notes which `named` programs enclose that fiber.
-        unanswered: The fibers that have come to a step whose answer is `never()`.
+        unanswered: The fibers that have come to a step that gets no answer.
     """
 
     description = "dry_run(program)"
@@ -247,10 +247,11 @@ class Recorder(VirtualOwner):
 
     @override
     def on_deadlock(self, deadlock: Deadlock) -> Never:
-        advice = "its answer is never(), and no timeout ends the wait; add one, or give an answer"
         waits = [fiber.pending for fiber in dict.fromkeys(self.unanswered)]
         errors = [
-            MissingAnswer(wait.step, advice) for wait in waits if isinstance(wait, UnansweredStep)
+            MissingAnswer(wait.step, wait.advice)
+            for wait in waits
+            if isinstance(wait, UnansweredStep)
         ]
         errors += [
             MissingAnswer(f"signal {name!r}", f"write answers={{{name!r}: ...}}")

@@ -220,8 +220,15 @@ def _attempt(fiber: ShapeFiber, node: RetryAttempt[Any], frames: Frame) -> _Ente
     return source, fiber.enter(section, frames)
 
 
-def _timeout(node: TimedOut[Any], fiber: ShapeFiber) -> Any:
+def timeout_in_order(node: TimedOut[Any], fiber: Fiber[Any]) -> TimeoutWait:
+    """Return the wait of a timeout that leaves the order of the branches as it is without it."""
     wait = TimeoutWait(fiber, node.source, node.seconds)
+    wait.move_to_front = fiber.owner.move_to_front
+    return wait
+
+
+def _timeout(node: TimedOut[Any], fiber: ShapeFiber) -> Any:
+    wait = timeout_in_order(node, fiber)
     child = wait.child
     assert isinstance(child, ShapeFiber)
     section = fiber.open("timeout", label_of(node))

@@ -1,4 +1,4 @@
-"""A step whose answer is `never()`. It waits until a timeout or a race ends it."""
+"""A step that gets no answer, as with `never()`. It waits until a timeout or a race ends it."""
 
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -31,11 +31,13 @@ class UnansweredStep:
         step: The step, as text.
         on_interrupt: Is called if the program stops waiting.
         timer: The timer of the step's own timeout, which only an ask can have.
+        advice: What the user should do if nothing ends the wait.
     """
 
     step: str
     on_interrupt: Callable[[], None] | None = None
     timer: TimerHandle | None = None
+    advice: str = "its answer is never(), and no timeout ends the wait; add one, or give an answer"
 
     def _cancel_wait(self) -> bool:
         if self.timer is not None:
