@@ -26,7 +26,7 @@ from effactor._internal.annotated_text import AnnotatedText
 from effactor._internal.declared import content_of
 from effactor._internal.fields import fields, hidden_names_of, names_of
 from effactor._internal.module_names import with_public_modules
-from effactor._internal.quoting import class_of, without_addresses
+from effactor._internal.quoting import class_of, stable_repr, without_addresses
 
 Ancestors = tuple[int, ...]  # the `id` of each container that encloses the current value
 # A function that formats the values of one class. The class varies, hence the `Any`.
@@ -219,6 +219,6 @@ def _other(value: object, _ancestors: Ancestors) -> str:
     if repr_method is object.__repr__:
         return class_name
     try:
-        return with_public_modules(without_addresses(repr(value)))
+        return with_public_modules(without_addresses(stable_repr(value)))
     except Exception:  # a user's repr may raise anything
         return class_name

@@ -215,6 +215,11 @@ def _shared_name(value: object) -> str | None:
     return None
 
 
+def is_shared(value: object) -> bool:
+    """Return whether *value* may be shown only by its name."""
+    return _shared_name(value) is not None
+
+
 def without_shared(text: str) -> str:
     """Replace the repr of each shared object in *text* with `<name>`."""
     for shared in _all_shared():
@@ -277,7 +282,31 @@ def quoted(value: Any, width: int = 200) -> str:
     as `<Type>`.
     """
     room = _MAX_REDACTED_LENGTH if is_redacting() else width
-    return one_line(_write(value, room, level=0), width)
+    return one_line(_while_quoting(_write, value, room, 0), width)
+
+
+_is_quoting: ContextVar[bool] = ContextVar("effactor_is_quoting", default=False)
+"""True while we format a value for a text that may be stored or hashed. `_while_quoting` sets it,
+and the repr of a program reads it: see `effactor.programs._spelling`.
+"""
+
+
+def is_quoting() -> bool:
+    """Return whether the repr that is being written is part of a text that must stay the same."""
+    return _is_quoting.get()
+
+
+def stable_repr(value: object) -> str:
+    """Return `repr(value)`, with each program in it written as `quoted` writes it."""
+    return _while_quoting(repr, value)
+
+
+def _while_quoting(write: Callable[..., str], *arguments: object) -> str:
+    token = _is_quoting.set(True)
+    try:
+        return write(*arguments)
+    finally:
+        _is_quoting.reset(token)
 
 
 def outlined(value: Any, width: int = 200) -> str:
@@ -436,7 +465,7 @@ def text_of(error: BaseException) -> str:
     """
     if _prints_hidden_field(error) or prints_hidden_argument(error):
         return quoted(error, _MAX_REDACTED_LENGTH)
-    text = _write_safely(str, error)
+    text = _while_quoting(_write_safely, str, error)
     if _all_shared():
         for part in (*error.args, *vars(error).values()):
             name = _shared_name(part)

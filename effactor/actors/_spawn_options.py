@@ -50,6 +50,21 @@ class Props:
     dispatcher: str | None = None
     concurrency: float | None = None
 
+    def as_options(self) -> SpawnOptions:
+        """Return the options of `spawn` that give these props."""
+        options: SpawnOptions = {}
+        if self.mailbox is not None:
+            options["mailbox"] = self.mailbox
+        if self.middlewares is not None:
+            options["middlewares"] = list(self.middlewares)
+        if self.dispatcher is not None:
+            options["dispatcher"] = self.dispatcher or None
+        if self.concurrency == math.inf:
+            options["reentrant"] = True
+        elif self.concurrency is not None:
+            options["concurrency"] = int(self.concurrency)
+        return options
+
     def with_defaults(self, declared: Props) -> Props:
         """Return these options, with each unset option taken from *declared*."""
         if declared is DEFAULT:

@@ -11,6 +11,7 @@ from effactor._internal.typevars import A_co
 from effactor.actors._behavior_builder import check_become, names_of
 from effactor.programs._operation import Operation
 from effactor.programs._program import Program
+from effactor.programs._spelling import Spelling, spelled
 
 
 @final
@@ -19,12 +20,20 @@ class Stash(Operation[None]):
 
     __slots__ = ()
 
+    @override
+    def __effactor_spelling__(self) -> Spelling:
+        return spelled(stash)
+
 
 @final
 class UnstashAll(Operation[A_co]):
     """Return the stashed messages to the mailbox."""
 
     __slots__ = ()
+
+    @override
+    def __effactor_spelling__(self) -> Spelling:
+        return spelled(unstash_all)
 
 
 @structure.slotted
@@ -37,12 +46,20 @@ class Become(Operation[A_co]):
     def describe(self) -> str:
         return f"become {', '.join(names_of(self.handlers))}"
 
+    @override
+    def __effactor_spelling__(self) -> Spelling:
+        return spelled(become, *self.handlers)
+
 
 @final
 class Unbecome(Operation[A_co]):
     """Restore the handlers of the actor's class."""
 
     __slots__ = ()
+
+    @override
+    def __effactor_spelling__(self) -> Spelling:
+        return spelled(unbecome)
 
 
 def stash() -> Program[Any]:

@@ -11,6 +11,7 @@ from effactor.actors._checks import require_ref
 from effactor.actors._ref import ActorRef
 from effactor.programs._operation import Operation
 from effactor.programs._program import Program
+from effactor.programs._spelling import Spelling, spelled, spelled_method
 
 
 class _WeaklyReferenced:
@@ -79,6 +80,10 @@ class ScheduleOnce(Operation[A_co]):
         text = f"schedule {quoted(self.message)} to {self.ref.path} after {self.delay:g} s"
         return text if self.name is None else f"{text} as {quoted_name(self.name)}"
 
+    @override
+    def __effactor_spelling__(self) -> Spelling:
+        return spelled(schedule_once, self.delay, self.message, self.ref, name=self.name)
+
 
 @structure.slotted
 class CancelTimer(Operation[A_co]):
@@ -90,6 +95,10 @@ class CancelTimer(Operation[A_co]):
     def describe(self) -> str:
         return f"cancel {quoted(self.timer.message)} to {self.timer.ref.path}"
 
+    @override
+    def __effactor_spelling__(self) -> Spelling:
+        return spelled_method(Timer, "cancel", self.timer)
+
 
 @structure.slotted
 class CancelNamedTimer(Operation[A_co]):
@@ -100,6 +109,10 @@ class CancelNamedTimer(Operation[A_co]):
     @override
     def describe(self) -> str:
         return f"cancel the timer {quoted_name(self.name)}"
+
+    @override
+    def __effactor_spelling__(self) -> Spelling:
+        return spelled(cancel_timer, self.name)
 
 
 def schedule_once[M](

@@ -11,6 +11,7 @@ from effactor.coordination._handle import CoordinationHandle
 from effactor.programs._exits import FailedWith, Succeeded
 from effactor.programs._operation import InternalOperation
 from effactor.programs._program import Program
+from effactor.programs._spelling import Spelling, spelled_method
 
 
 class DeferredState[W]:
@@ -127,6 +128,10 @@ class DeferredGet(InternalOperation[A_co, E_co]):
     def describe(self) -> str:
         return f"get {self.deferred._describe()}"
 
+    @override
+    def __effactor_spelling__(self) -> Spelling:
+        return spelled_method(Deferred, "get", self.deferred)
+
 
 @structure.slotted
 class DeferredComplete(InternalOperation[bool]):
@@ -142,6 +147,12 @@ class DeferredComplete(InternalOperation[bool]):
             return f"complete {self.deferred._describe()} with {quoted(outcome.value)}"
         return f"fail {self.deferred._describe()} with {quoted(outcome.error)}"
 
+    @override
+    def __effactor_spelling__(self) -> Spelling:
+        if isinstance(self.outcome, Succeeded):
+            return spelled_method(Deferred, "succeed", self.deferred, self.outcome.value)
+        return spelled_method(Deferred, "fail", self.deferred, self.outcome.error)
+
 
 @structure.slotted
 class DeferredIsDone(InternalOperation[bool]):
@@ -152,3 +163,7 @@ class DeferredIsDone(InternalOperation[bool]):
     @override
     def describe(self) -> str:
         return f"see whether {self.deferred._describe()} is done"
+
+    @override
+    def __effactor_spelling__(self) -> Spelling:
+        return spelled_method(Deferred, "is_done", self.deferred)

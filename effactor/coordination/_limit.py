@@ -10,6 +10,7 @@ from effactor._internal.quoting import quoted
 from effactor._internal.typevars import A_co, E_co
 from effactor.programs._operation import InternalOperation
 from effactor.programs._program import AnyProgram, Program
+from effactor.programs._spelling import Spelling, spelled_method
 
 # The maximum length of a limit's name, in characters. The name must fit into a Postgres index
 # entry, which has at most 2,704 bytes.
@@ -94,3 +95,7 @@ class WithinLimit(InternalOperation[A_co, E_co]):
     @override
     def describe(self) -> str:
         return f"run with a permit of {self.limit!r}"
+
+    @override
+    def __effactor_spelling__(self) -> Spelling:
+        return spelled_method(Limit, "with_permit", self.limit, self.source)

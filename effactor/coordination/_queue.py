@@ -20,6 +20,7 @@ from effactor.coordination._handle import CoordinationHandle
 from effactor.programs._operation import InternalOperation
 from effactor.programs._program import Always, AnyProgram, Composite, Map, Program
 from effactor.programs._resources import Bracket
+from effactor.programs._spelling import Spelling, spelled_method
 
 
 class QueueEntry(NamedTuple):
@@ -288,6 +289,10 @@ class QueuePut(InternalOperation[None]):
         rank = f" with priority {self.priority:g}" if self.queue.order == "priority" else ""
         return f"put {quoted(self.item)} into {self.queue._describe()}{rank}"
 
+    @override
+    def __effactor_spelling__(self) -> Spelling:
+        return spelled_method(Queue, "put", self.queue, self.item, priority=self.priority)
+
 
 @structure.slotted
 class QueueGet(InternalOperation[A_co]):
@@ -298,6 +303,10 @@ class QueueGet(InternalOperation[A_co]):
     @override
     def describe(self) -> str:
         return f"get from {self.queue._describe()}"
+
+    @override
+    def __effactor_spelling__(self) -> Spelling:
+        return spelled_method(Queue, "get", self.queue)
 
 
 @structure.slotted
@@ -310,6 +319,10 @@ class QueueDone(InternalOperation[None]):
     def describe(self) -> str:
         return f"finish a job of {self.queue._describe()}"
 
+    @override
+    def __effactor_spelling__(self) -> Spelling:
+        return spelled_method(Queue, "done", self.queue)
+
 
 @structure.slotted
 class QueueJoin(InternalOperation[None]):
@@ -321,6 +334,10 @@ class QueueJoin(InternalOperation[None]):
     def describe(self) -> str:
         return f"join {self.queue._describe()}"
 
+    @override
+    def __effactor_spelling__(self) -> Spelling:
+        return spelled_method(Queue, "join", self.queue)
+
 
 @structure.slotted
 class QueueSize(InternalOperation[int]):
@@ -331,6 +348,10 @@ class QueueSize(InternalOperation[int]):
     @override
     def describe(self) -> str:
         return f"count the items of {self.queue._describe()}"
+
+    @override
+    def __effactor_spelling__(self) -> Spelling:
+        return spelled_method(Queue, "size", self.queue)
 
 
 @structure.slotted
@@ -345,3 +366,7 @@ class QueueProcess(Composite[A_co, E_co, F_co]):
         """Return a program that takes an item, processes it, and always marks it as finished."""
         done = Always(QueueDone(self.queue))
         return Bracket(QueueGet(self.queue), self.function, done, interruptible=True)
+
+    @override
+    def __effactor_spelling__(self) -> Spelling:
+        return spelled_method(Queue, "process", self.queue, self.function)

@@ -16,6 +16,7 @@ from effactor.coordination._handle import CoordinationHandle
 from effactor.programs._operation import InternalOperation
 from effactor.programs._program import Always, AnyProgram, Composite, Program
 from effactor.programs._resources import Bracket
+from effactor.programs._spelling import Spelling, spelled_method
 
 
 class SemaphoreState[W]:
@@ -169,6 +170,14 @@ class WithPermits(Composite[A_co, E_co, F_co]):
         use = Always(self.source)
         return Bracket(acquire, use, Always(release), interruptible=True, is_permit=True)
 
+    @override
+    def __effactor_spelling__(self) -> Spelling:
+        if self.permits == 1:
+            return spelled_method(Semaphore, "with_permit", self.semaphore, self.source)
+        return spelled_method(Semaphore, "with_permits", self.semaphore, self.permits).called_with(
+            self.source
+        )
+
 
 # The acquire and release operations are private on purpose. Users call `with_permit`, which
 # guarantees that every acquire is followed by a release.
@@ -207,6 +216,10 @@ class SemaphoreAvailable(InternalOperation[int]):
     @override
     def describe(self) -> str:
         return f"count the permits of {self.semaphore._describe()}"
+
+    @override
+    def __effactor_spelling__(self) -> Spelling:
+        return spelled_method(Semaphore, "available", self.semaphore)
 
 
 def format_permits(permits: int) -> str:

@@ -8,8 +8,9 @@ operations on actors in `effactor.actors`.
 # The modules. Programs are run in `effactor_interpreters.fibers`.
 #
 # * `_program`: `Program`, its methods such as `map`, `timeout`, `retry` and `fork`, and their nodes
-# * `_structure`: how programs are compared, hashed, pickled and written by `repr`; the advice for
-#   an argument that is not a program
+# * `_structure`: how programs are compared, hashed, pickled and quoted; the advice for an argument
+#   that is not a program
+# * `_spelling`: the repr of a program, which is the expression that builds it
 # * `_do`, `_forgotten`: `@program`; refuses a definition with a forgotten `yield from`
 # * `_as_text`: refuses a program in a string or in a comparison, where its result is meant
 # * `_used_iterators`, `_loops`: refuses a second run of a workflow or a stream with the same

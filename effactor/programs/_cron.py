@@ -1,5 +1,6 @@
 """`free_cron`: sleep until the next time of a cron expression."""
 
+import inspect
 from datetime import UTC, datetime, tzinfo
 from typing import Final, NamedTuple, cast
 
@@ -9,6 +10,7 @@ from effactor.programs._cron_times import CronTimes, check_cron, name_in_pytz
 from effactor.programs._do import Do, program
 from effactor.programs._patched import free_patched
 from effactor.programs._program import Program
+from effactor.programs._spelling import Spelling, spell_as, spelled
 from effactor.programs._time_random_log import Sleep, free_now
 
 _MARGIN: Final = 0.001  # extra seconds to sleep, so that clock rounding cannot wake us early
@@ -97,6 +99,13 @@ def cron(expression: str, zone: str, after: datetime | None) -> Do[datetime]:
         # run from counting this occasional sleep when it numbers its steps.
         yield from Sleep((due - now).total_seconds() + _MARGIN, is_pause=True)
     return due
+
+
+def _spell_cron(expression: str, zone: str, after: datetime | None) -> Spelling:
+    return spelled(free_cron, expression, timezone=zone, after=after)
+
+
+spell_as(inspect.unwrap(cron), _spell_cron)
 
 
 def _next_time(expression: str, zone: str, after: datetime) -> Do[datetime]:

@@ -6,14 +6,15 @@ list of strings. The third type parameter of `Program` lists the effects that st
 
 import inspect
 from collections.abc import Callable
-from typing import Any, Generic, Never, Protocol, Self, TypeIs, TypeVar, overload
+from typing import Any, Generic, Never, Protocol, Self, TypeIs, TypeVar, overload, override
 
 import effactor.programs._structure as structure
-from effactor._internal.quoting import outlined, quoted
+from effactor._internal.quoting import class_of, outlined, quoted
 from effactor._internal.type_aliases import unaliased
 from effactor._internal.typevars import E_co, F, R
 from effactor.programs._operation import Operation
 from effactor.programs._program import Handle, Program
+from effactor.programs._spelling import Spelling, expression, spelled
 
 F_co = TypeVar("F_co", covariant=True)
 R_co = TypeVar("R_co", covariant=True)
@@ -59,6 +60,15 @@ class Perform(Program[R_co, Never, F_co]):
     """Perform one of the user's effects."""
 
     effect: Any
+
+    @override
+    def __effactor_spelling__(self) -> Spelling:
+        # Imported here to avoid a cycle: services are built from effects.
+        from effactor.programs._services import Needs, service
+
+        if class_of(self.effect) is Needs:
+            return spelled(service, self.effect.service)
+        return spelled(perform, self.effect)
 
 
 @overload
@@ -106,6 +116,10 @@ class PartialHandler(structure.FunctionValue):
         """Return a handler that tries this handler first, and then *other*."""
         raise NotImplementedError
 
+    def spelled_entries(self) -> list[Spelling]:
+        """Return the arguments of `handle` that build this handler."""
+        raise NotImplementedError
+
 
 class HandlerEntry[F, E = Never, G = Never](Protocol):
     """The parameter type of `handle` when it is called with six or more handlers.
@@ -146,6 +160,21 @@ class Handling(structure.FunctionValue, Generic[F_contra, E_co, G_co]):  # noqa:
             The program with the handler installed.
         """
         return Handle(structure.require_program("handle", "program", program), self._table)
+
+    @override
+    def __repr__(self) -> str:
+        return expression(self)
+
+    def __effactor_spelling__(self) -> Spelling:
+        """Return the call that builds these handlers."""
+        entries: list[Spelling] = []
+        for effect, function in self._table:
+            if isinstance(function, PartialHandler):
+                entries += function.spelled_entries()
+            else:
+                builder = handle if len(self._table) == 1 else on
+                entries.append(spelled(builder, effect).called_with(function))
+        return entries[0] if len(entries) == 1 else spelled(handle, *entries)
 
 
 @structure.slotted

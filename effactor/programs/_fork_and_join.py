@@ -10,6 +10,7 @@ from effactor._internal.typevars import A_co, E_co
 from effactor.programs._exits import Exit
 from effactor.programs._operation import InternalOperation
 from effactor.programs._program import Program
+from effactor.programs._spelling import Spelling, spelled_method
 
 
 @final
@@ -71,6 +72,10 @@ class JoinFiber(InternalOperation[A_co, E_co]):
     def describe(self) -> str:
         return f"join the fork {self.fiber.name}"
 
+    @override
+    def __effactor_spelling__(self) -> Spelling:
+        return spelled_method(Fiber, "join", self.fiber)
+
 
 @structure.slotted
 class WaitFiber(InternalOperation[A_co]):
@@ -82,6 +87,10 @@ class WaitFiber(InternalOperation[A_co]):
     def describe(self) -> str:
         return f"wait for the fork {self.fiber.name}"
 
+    @override
+    def __effactor_spelling__(self) -> Spelling:
+        return spelled_method(Fiber, "wait", self.fiber)
+
 
 @structure.slotted
 class InterruptFiber(InternalOperation[A_co]):
@@ -92,3 +101,7 @@ class InterruptFiber(InternalOperation[A_co]):
     @override
     def describe(self) -> str:
         return f"interrupt the fork {self.fiber.name}"
+
+    @override
+    def __effactor_spelling__(self) -> Spelling:
+        return spelled_method(Fiber, "interrupt", self.fiber)

@@ -7,15 +7,22 @@ it returns. This is structured concurrency, as in Trio's nurseries and ZIO's par
 
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
-from typing import Any, Generic, Literal, Never, final, get_args, overload, override
+from typing import TYPE_CHECKING, Any, Generic, Literal, Never, final, get_args, overload, override
 
 import effactor.programs._structure as structure
 from effactor._internal.arguments import check_choice, count
+from effactor._internal.lazy import lazy_module
 from effactor._internal.quoting import outlined
 from effactor._internal.typevars import A_co, E_co, F_co
 from effactor.programs._exits import Exit
 from effactor.programs._operation import InternalOperation
 from effactor.programs._program import AnyProgram, Program
+from effactor.programs._spelling import Spelling, spelled
+
+if TYPE_CHECKING:
+    import effactor.programs._zip_and_race as zip_and_race
+else:
+    zip_and_race = lazy_module("effactor.programs._zip_and_race")  # it imports this module
 
 Mode = Literal["fail_fast", "collect"]
 _MODES = get_args(Mode)
@@ -40,6 +47,10 @@ class Zip(Program[A_co, E_co, F_co]):
 
     programs: tuple[AnyProgram, ...]
 
+    @override
+    def __effactor_spelling__(self) -> Spelling:
+        return spelled(zip_and_race.zip_, *self.programs)
+
 
 @structure.slotted
 class Gather(Program[A_co, E_co, F_co]):
@@ -48,6 +59,10 @@ class Gather(Program[A_co, E_co, F_co]):
     programs: tuple[AnyProgram, ...]
     concurrency: int | None
     mode: Mode
+
+    @override
+    def __effactor_spelling__(self) -> Spelling:
+        return spelled(gather, list(self.programs), concurrency=self.concurrency, mode=self.mode)
 
 
 @structure.slotted
@@ -59,12 +74,22 @@ class Traverse(Program[A_co, E_co, F_co]):
     concurrency: int | None
     mode: Mode
 
+    @override
+    def __effactor_spelling__(self) -> Spelling:
+        return spelled(
+            traverse, list(self.items), self.function, concurrency=self.concurrency, mode=self.mode
+        )
+
 
 @structure.slotted
 class Race(Program[A_co, E_co, F_co]):
     """Run *programs* concurrently and return the first result or failure."""
 
     programs: tuple[AnyProgram, ...]
+
+    @override
+    def __effactor_spelling__(self) -> Spelling:
+        return spelled(zip_and_race.race, *self.programs)
 
 
 @structure.slotted
@@ -73,6 +98,10 @@ class FirstSuccess(Program[A_co, E_co, F_co]):
 
     programs: tuple[AnyProgram, ...]
 
+    @override
+    def __effactor_spelling__(self) -> Spelling:
+        return spelled(zip_and_race.first_success, *self.programs)
+
 
 @structure.slotted
 class AtLeast(Program[A_co, E_co, F_co]):
@@ -80,6 +109,10 @@ class AtLeast(Program[A_co, E_co, F_co]):
 
     min_success: int
     programs: tuple[AnyProgram, ...]
+
+    @override
+    def __effactor_spelling__(self) -> Spelling:
+        return spelled(zip_and_race.at_least, self.min_success, *self.programs)
 
 
 @final
@@ -91,6 +124,10 @@ class Forever(InternalOperation[Never]):
     @override
     def describe(self) -> str:
         return "wait without an end"
+
+    @override
+    def __effactor_spelling__(self) -> Spelling:
+        return spelled(never)
 
 
 def check_programs(where: str, programs: tuple[Any, ...]) -> None:

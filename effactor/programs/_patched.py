@@ -7,6 +7,7 @@ from effactor._internal.arguments import check_type
 from effactor._internal.quoting import quoted_name
 from effactor.programs._operation import Operation, R_co
 from effactor.programs._program import Program
+from effactor.programs._spelling import Spelling, spelled
 
 
 @final
@@ -23,6 +24,10 @@ class Patched(Operation[R_co]):
     @override
     def describe(self) -> str:
         return f"patched {quoted_name(self.name)}"
+
+    @override
+    def __effactor_spelling__(self) -> Spelling:
+        return spelled(free_patched, self.name)
 
 
 def free_patched(name: str) -> Program[bool]:

@@ -15,6 +15,7 @@ from effactor._internal.quoting import outlined
 from effactor._internal.type_aliases import unaliased
 from effactor.programs._effects import Effect, Handling, PartialHandler, Perform
 from effactor.programs._program import Program
+from effactor.programs._spelling import Spelling, spelled
 
 S_contra = TypeVar("S_contra", contravariant=True)
 
@@ -86,6 +87,11 @@ class _Offer(structure.ProgramNode):
             # base class, which we checked above.
             return False
 
+    def __effactor_spelling__(self) -> Spelling:
+        if self.declared is None:
+            return spelled(provide, self.implementation)
+        return spelled(provide, self.declared, self.implementation)
+
 
 @structure.slotted
 class Provided(PartialHandler):
@@ -115,6 +121,10 @@ class Provided(PartialHandler):
                         f"before it also provides {second}: remove one of them, or nest them"
                     )
         return Provided(self.offers + other.offers)
+
+    @override
+    def spelled_entries(self) -> list[Spelling]:
+        return [offer.__effactor_spelling__() for offer in self.offers]
 
 
 def is_service_request(value: object) -> TypeIs[Needs[Any]]:

@@ -51,7 +51,7 @@ if TYPE_CHECKING:
     from effactor.programs._program import Program
 
 
-# A repr shows at most this many levels and nodes. The rest becomes "...".
+# `render` shows at most this many levels and nodes. The rest becomes "...".
 _REPR_DEPTH = 6
 _REPR_NODES = 60
 
@@ -287,7 +287,7 @@ class ProgramNode:
         return render(self)
 
     def _render_with(self, write: Callable[[object], str]) -> str:
-        """Return this node's part of a repr. *write* formats a value that the node holds."""
+        """Return this node's part of `render`. *write* formats a value that the node holds."""
         parts = [
             f"{name}={write(content)}"
             for name, content in fields(self)
@@ -485,7 +485,7 @@ _DEFAULT_OPTIONS: list[object] = [None]
 
 
 def omit_from_repr(default: object) -> None:
-    """Make reprs leave out an `options` or `props` field whose value is *default*."""
+    """Make `render` leave out an `options` or `props` field whose value is *default*."""
     _DEFAULT_OPTIONS.append(default)
 
 
@@ -496,7 +496,10 @@ def _is_omitted(name: str, value: object) -> bool:
 
 
 def render(root: object) -> str:
-    """Return a node's repr, abbreviated with "..." if the tree is deep or large."""
+    """Write a node as its class and fields, abbreviated with "..." if the tree is deep or large.
+
+    Journals store this text, so it must not change. The repr of a program is in `_spelling`.
+    """
     nodes_seen = 0
 
     def write(value: object, depth: int) -> str:  # the depth is bounded, so recursion is safe here

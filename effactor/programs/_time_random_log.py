@@ -1,14 +1,15 @@
 """Operations for time, random numbers, UUIDs and logs."""
 
 from datetime import datetime
-from typing import TYPE_CHECKING, Literal, final, get_args, override
+from typing import TYPE_CHECKING, Any, Literal, final, get_args, override
 
 import effactor.programs._structure as structure
-from effactor._internal.arguments import Duration, check_choice, checked_delay
+from effactor._internal.arguments import Duration, check_choice, check_type, checked_delay
 from effactor._internal.lazy import lazy_module
 from effactor._internal.quoting import quoted
 from effactor.programs._operation import Operation, R_co
 from effactor.programs._program import Program
+from effactor.programs._spelling import Spelling, spelled
 
 if TYPE_CHECKING:
     import uuid
@@ -40,6 +41,19 @@ class Sleep(Operation[None]):
     def describe(self) -> str:
         return f"sleep {self.seconds:g} s"
 
+    @override
+    def __effactor_spelling__(self) -> Spelling:
+        if self.is_pause or self.cron:  # only a handler or an interpreter sees such a sleep
+            return spelled(Sleep, self.seconds, is_pause=self.is_pause, cron=self.cron)
+        return spelled(free_sleep, self.seconds)
+
+    @override
+    def _checked(self, original: Any) -> Program[Any, Any, Any]:
+        check_type("replace", "is_pause", self.is_pause, bool, "True or False")
+        check_type("replace", "cron", self.cron, str, "a string")
+        seconds = checked_delay("free_sleep", "duration", self.seconds)
+        return Sleep(seconds, self.is_pause, self.cron, self._due)
+
 
 @final
 class Now(Operation[R_co]):
@@ -49,6 +63,10 @@ class Now(Operation[R_co]):
     """
 
     __slots__ = ()
+
+    @override
+    def __effactor_spelling__(self) -> Spelling:
+        return spelled(free_now)
 
 
 @final
@@ -60,6 +78,10 @@ class Random(Operation[R_co]):
 
     __slots__ = ()
 
+    @override
+    def __effactor_spelling__(self) -> Spelling:
+        return spelled(free_random)
+
 
 @final
 class Uuid(Operation[R_co]):
@@ -69,6 +91,10 @@ class Uuid(Operation[R_co]):
     """
 
     __slots__ = ()
+
+    @override
+    def __effactor_spelling__(self) -> Spelling:
+        return spelled(free_uuid)
 
 
 @final
@@ -92,6 +118,10 @@ class Log(Operation[None]):
     def describe(self) -> str:
         fields = "".join(f" {key}={quoted(value)}" for key, value in self.fields.items())
         return f"log {self.level} {quoted(self.text)}{fields}"
+
+    @override
+    def __effactor_spelling__(self) -> Spelling:
+        return Spelling(free_log, (self.level, self.text), self.fields)
 
 
 def free_sleep(duration: Duration) -> Program[None]:

@@ -10,7 +10,7 @@ from typing import (
 )
 
 from effactor._internal.arguments import check_not_async
-from effactor._internal.quoting import outlined
+from effactor._internal.quoting import class_of, outlined
 from effactor.programs._structure import require_function
 
 Field: TypeAlias = Any  # noqa: UP040
@@ -38,6 +38,12 @@ def field_getter(where: str, argument: str, given: Field) -> Callable[[Any], Any
     require_function(where, argument, part, "a part of an item")
     check_not_async(where, argument, part)
     return part
+
+
+def field_as_written(getter: Field) -> Field:
+    """Undo `field_getter`: return the name of the field, or the user's function."""
+    is_name = class_of(getter) is partial and getter.func is _field
+    return getter.args[0] if is_name else getter
 
 
 def _field(name: str, item: object) -> object:

@@ -4,7 +4,7 @@ import builtins
 import re
 from collections.abc import Callable, Hashable, Iterable
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, fields
 from functools import lru_cache
 from types import NoneType, UnionType
 from typing import Any, Final, Generic, Literal, TypeVar, final, get_args, overload
@@ -24,6 +24,7 @@ from effactor._internal.predicates import holds
 from effactor._internal.quoting import error_text, outlined, quoted
 from effactor._internal.type_aliases import unaliased
 from effactor.actors._annotations import message_types
+from effactor.programs._spelling import Spelling, spelled
 from effactor.programs._type_hints import format_type
 from effactor.schedules._kinds import exponential
 from effactor.schedules._schedule import Schedule, require_schedule
@@ -211,6 +212,22 @@ class Topic(Generic[Published]):  # noqa: UP046
         key_hash = crc32(str(key).encode("utf-8", "surrogatepass"))
         return key_hash % (partitions or self.partitions)
 
+    def __effactor_spelling__(self) -> Spelling:
+        """Return the call that builds this topic, for the repr of a program."""
+        codec: Codec | None = self.codec
+        with suppress(TypeError):  # the default codec may be unable to encode the type
+            if codec == topic(self.name, self.type).codec:
+                codec = None
+        return spelled(
+            topic,
+            self.name,
+            self.type,
+            key=self.key,
+            partitions=self.partitions,
+            codec=codec,
+            compact=self.compact,
+        )
+
 
 @overload
 def topic(
@@ -396,6 +413,18 @@ class Subscription(Generic[M]):
         if self.group is not None:
             text += f" as {self.group}"
         return text
+
+    def __effactor_spelling__(self) -> Spelling:
+        """Return the call that builds this subscription, for the repr of a program."""
+        options = {each.name: getattr(self, each.name) for each in fields(self)[1:]}
+        return spelled(Subscription, self.topics, **options)
+
+
+def as_written(subscription: Subscription[Any]) -> object:
+    """Undo `subscription_of`: return only the topic of a subscription that has no options."""
+    topics = getattr(subscription, "topics", None)
+    is_plain = isinstance(topics, Topic) and subscription == Subscription(subscription.topics)
+    return subscription.topics if is_plain else subscription
 
 
 def subscription_of[M = Any](where: str, wanted: Topic[M] | Subscription[M]) -> Subscription[M]:

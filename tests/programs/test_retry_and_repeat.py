@@ -463,8 +463,8 @@ def test_every_node_is_a_value(value: Program[Any, Any]) -> None:
 
 
 def test_a_repr_shows_the_schedule() -> None:
-    assert repr(work().retry(3)) == "Retry(schedule=recurs(3), source=Fail(error='x'))"
-    assert repr(every(2, work())) == "Every(seconds=2, source=Fail(error='x'))"
+    assert repr(work().retry(3)) == "fail('x').retry(3)"
+    assert repr(every(2, work())) == "every(2, fail('x'))"
 
 
 @pytest.mark.parametrize(

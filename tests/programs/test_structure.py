@@ -170,15 +170,12 @@ def test_an_operation_is_stored_under_its_public_module(value: Program[Any, Any]
 
 def test_a_repr_reads_as_an_expression() -> None:
     value = free_ask(ref, "m").bind(block).named("n")
-    assert repr(value) == (
-        "Named(name='n', source=FlatMap(function=block, source=Ask(message='m', "
-        "ref=ActorRef.at('/a'), time_limit=None)))"
-    )
+    assert repr(value) == "free_ask(ActorRef.at('/a'), 'm').bind(block).named('n')"
 
 
 def test_a_call_of_a_program_function_prints_as_it_was_written() -> None:
     assert repr(block(1, ref, key="k")) == "block(1, ActorRef.at('/a'), key='k')"
-    assert repr(block(1, key=block(2)).attempt()) == "Attempt(source=block(1, key=block(2)))"
+    assert repr(block(1, key=block(2)).attempt()) == "block(1, key=block(2)).attempt()"
 
 
 def test_a_call_of_a_local_program_function_prints_without_the_enclosing_function() -> None:

@@ -76,7 +76,7 @@ def test_a_broken_law_shows_the_simplest_program_for_which_it_is() -> None:
     assert str(caught.value) == (
         "the interpreter is wrong about a program:\n"
         "\n"
-        "Fail(error=0)\n"
+        "fail(0)\n"
         "  gave Succeeded(value=None)\n"
         "  instead of FailedWith(error=0)"
     )
@@ -91,13 +91,13 @@ def test_what_differs_is_shown_of_both_programs() -> None:
     assert str(caught.value) == (
         "these programs differ:\n"
         "\n"
-        "Map(function=<class 'str'>, source=Perform(effect=Add(n=3, given=None, account=())))\n"
+        "perform(Add(n=3, given=None, account=())).map(str)\n"
         "  gave Succeeded(value='3')\n"
         "  did\n"
         "    Add(n=3, given=None, account=())\n"
         "  left 3\n"
         "\n"
-        "Perform(effect=Take(n=1, given=None, account=()))\n"
+        "perform(Take(n=1, given=None, account=()))\n"
         "  gave FailedWith(error=Wrong(0))\n"
         "  did\n"
         "    Take(n=1, given=None, account=())\n"
