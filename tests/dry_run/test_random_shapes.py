@@ -108,11 +108,13 @@ class RandomProgram:
         return modifiers[label](self._any((*path, label), depth))
 
     def _guarded(self, path: Path, depth: int) -> AnyProgram:
-        label = self._random.choice(["ensure", "on_error", "on_interrupt", "lash", "catch str"])
+        label = self._random.choice(
+            ["ensure", "on_error", "on_interrupt", "recover_with", "catch str"]
+        )
         number, handler = self._handler((*path, label), depth)
         source = self._counted(self._any(path, depth), number)
-        if label == "lash":
-            return source.lash(handler)
+        if label == "recover_with":
+            return source.recover_with(handler)
         if label == "catch str":
             return catch(str)(handler)(source)
 

@@ -246,9 +246,12 @@ SECTIONS: dict[str, tuple[Program[Any, Any, Any], list[str]]] = {
     ),
     "catch": (catch(str, int)(undo)(fail("no")), ["catch str or int", " tell 'undo'"]),
     "catch of another class": (catch(int)(undo)(fail("no")), ["catch int, not run: undo"]),
-    "a handler without a step": (fail("no").lash(recover), ["lash, no step: recover"]),
-    "lash after a defect": (pure(0).map(lambda n: 1 / n).lash(undo), ["lash, not run: undo"]),
-    "or_else": (tell(1).or_else(pure(None)), ["try", " tell 1", "lash, not run: pure(None)"]),
+    "a handler without a step": (fail("no").lash(recover), ["recover_with, no step: recover"]),
+    "lash after a defect": (
+        pure(0).map(lambda n: 1 / n).lash(undo),
+        ["recover_with, not run: undo"],
+    ),
+    "or_else": (tell(1).or_else(pure(None)), ["try", " tell 1", "or_else, not run: pure(None)"]),
     "map_error": (tell(1).map_error(str), ["tell 1"]),
     "bracket": (
         bracket(tell(1), work, undo),
@@ -379,7 +382,8 @@ def test_a_cleanup_that_did_not_run_is_described(cleanup: Program[Any, Any], tex
 
 def test_a_function_is_shown_with_its_line() -> None:
     line = undo.__code__.co_firstlineno
-    assert f"lash, not run: undo (test_shape.py:{line})\n" in str(dry_run(pure(0).lash(undo)))
+    picture = str(dry_run(pure(0).lash(undo)))
+    assert f"recover_with, not run: undo (test_shape.py:{line})\n" in picture
 
 
 def test_a_repr_that_raises_does_not_change_the_outcome() -> None:

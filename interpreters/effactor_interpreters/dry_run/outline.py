@@ -54,7 +54,6 @@ from effactor.programs._structure import (
     defined_at,
     function_behind,
     is_program,
-    render,
 )
 from effactor.traces._record import seconds
 
@@ -87,6 +86,8 @@ def label_of(node: object) -> str:
             return "fork"
         case Catch():
             return f"catch {_names_of(node.classes)}"
+        case Lash():
+            return "or_else" if type(node.function) is Always else "recover_with"
         case _:
             return _PLAIN_LABELS.get(type(node), "")
 
@@ -95,7 +96,6 @@ _PLAIN_LABELS: Final[dict[type[Any], str]] = {
     Ensure: "ensure",
     OnError: "on_error",
     OnInterrupt: "on_interrupt",
-    Lash: "lash",
 }
 
 
@@ -120,7 +120,7 @@ def _without_known_steps(program: object, *, has_run: bool) -> str:
         return ""
     if isinstance(program, Pure):
         return f"pure({format_value(program.value)})"
-    return render(program)
+    return repr(program)
 
 
 class _Outliner:
@@ -190,7 +190,7 @@ class _Outliner:
 
 
 def handler_of(node: Any) -> object:
-    """Return the finalizer of an `ensure` or the like, or the function of a `catch` or `lash`."""
+    """Return the finalizer of an `ensure` or the like, or the function that handles a failure."""
     return node.function if type(node) in {Catch, Lash} else node.finalizer
 
 
@@ -219,7 +219,7 @@ def _leaf(node: Any) -> str:
         return str(node.name)
     if cls is Block:
         # A block holds a wrapper of the generator function.
-        return render(node) if _is_users(getattr(node.function, "function", None)) else ""
+        return repr(node) if _is_users(getattr(node.function, "function", None)) else ""
     if cls is Fail:
         return f"fail({format_value(node.error)})"
     if cls is Perform:
