@@ -35,7 +35,7 @@ from typing import (
 from effactor._internal.context_managers import asynccontextmanager, contextmanager
 from effactor._steps.checkpoints import CheckpointId, CoarseDigest
 from effactor._steps.executions import ScopeExecution, StepAttempt
-from effactor._steps.progress import ProgressAttempt
+from effactor._steps.progress import ProgressAttempt, WriteProgress, current_writer
 from effactor._steps.work import KeyedWork
 
 _TRAILING_PATHS: Final = re.compile(r"(/[0-9a-f]{16})+$")
@@ -284,6 +284,14 @@ get_current_scope: Final = current_scope.get
 
 PROGRAM_BODY: Final = KeyScope(KeyedWork("", str, None))
 """The value of `current_scope` while a durable workflow's own code runs, outside of any step."""
+
+
+def progress_writer() -> WriteProgress | None:
+    """Return the function that writes to the progress log of the current run, if there is one."""
+    scope = current_scope.get()
+    if scope is not None and scope.work.step is not None:
+        return scope.add_progress
+    return current_writer.get()
 
 
 @asynccontextmanager

@@ -15,7 +15,7 @@ from itertools import count
 from typing import Any, Final, final
 
 from effactor._internal.shown_errors import get_logger
-from effactor._steps.scopes import current_scope
+from effactor._steps.scopes import progress_writer
 from effactor.actors._task_events import StreamEvent, TaskEvent, TaskEventType
 from effactor.topics._errors import Unencodable
 from effactor_interpreters.runtime.interface.handler_support import MessageInHandler, Outlet
@@ -40,16 +40,16 @@ def outlet_of(envelope: TaskEnvelope) -> Outlet | None:
 
 
 def add_to_progress_log(agent: object, kind: TaskEventType, data: object) -> None:
-    """Append an agent's event to the progress log of the current durable run, if there is one.
+    """Append an agent's event to the progress log of the current run, if there is one.
 
     Data that cannot be encoded is skipped with a warning.
     """
-    scope = current_scope.get()
-    if scope is None:
+    write = progress_writer()
+    if write is None:
         return
     name = type(agent).__name__
     try:
-        scope.add_progress({"type": kind, "agent": name, "data": data})
+        write({"type": kind, "agent": name, "data": data})
     except Unencodable as error:
         _LOG.warning("the progress log skips a %s of the agent %s: %s", kind, name, error)
 

@@ -26,7 +26,7 @@ from effactor.cli._journal_view import (
 )
 from effactor.cli._run_databases import StoredRuns, run_on_database
 from effactor.errors import RunStuck
-from effactor_interpreters.durable.interpreter import check_progress_position, listed_status
+from effactor_interpreters.durable.interpreter import listed_status
 from effactor_interpreters.durable.pages.one_run import (
     read_run,
     read_stuck_descendants,
@@ -35,7 +35,12 @@ from effactor_interpreters.durable.records.damage import readable
 from effactor_interpreters.durable.records.events import JournalEvent, is_success
 from effactor_interpreters.durable.sql import routing
 from effactor_interpreters.durable.sql.statuses import Relatives
-from effactor_interpreters.runtime.system.run_status import ProgressEntry, RunStatus, State
+from effactor_interpreters.runtime.system.run_status import (
+    ProgressEntry,
+    RunStatus,
+    State,
+    check_progress_position,
+)
 from effactor_interpreters.storage.values import shown
 
 _SHOWN_CHECKPOINTS: Final = 200

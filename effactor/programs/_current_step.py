@@ -7,7 +7,7 @@ import os
 import threading
 
 from effactor._steps.running_calls import IN_HANDLER, current_call
-from effactor._steps.scopes import PROGRAM_BODY, current_scope
+from effactor._steps.scopes import PROGRAM_BODY, current_scope, progress_writer
 from effactor._steps.work import unstored_work
 
 
@@ -92,11 +92,11 @@ def step_key() -> str:
 
 
 def step_progress(value: object) -> None:
-    """Append a value to the progress log of the durable run, from inside one of its steps.
+    """Append a value to the progress log of the run, from inside one of its steps.
 
-    It never waits, and works in async code and in threads. `Durable.read_progress` yields the
-    value in any process, usually within 50 ms. If the step is repeated, its new entries replace the
-    old ones: `ProgressEntry` says how a reader sees that.
+    It never waits, and works in async code and in threads. `Runs.read_progress` yields the value;
+    for a durable run in any process, usually within 50 ms. If the step is repeated, its new entries
+    replace the old ones: `ProgressEntry` says how a reader sees that.
 
     The entries of a task or a thread that outlives its step are ignored. After such an entry, no
     checkpoint, transaction or persistent actor of that attempt commits, so that the next attempt
@@ -105,8 +105,11 @@ def step_progress(value: object) -> None:
     An actor on a host reaches the log until its handler returns. Its entries are skipped if the
     system's codec cannot be pickled.
 
-    It does nothing outside of a durable run, and on Temporal. So a test can call the function of a
-    step directly.
+    A run of `system.runs` gets the entries of its calls, of the handlers that it asks, and of the
+    subtasks that their agents ask for.
+
+    It does nothing in a run without an id, outside of a run, and on Temporal. So a test can call
+    the function of a step directly.
 
     If one task of `asyncio.gather` raises, a checkpoint or subtask among the others can overlap
     with its own repetition. The log may then show another attempt than the result. Use
@@ -127,9 +130,11 @@ def step_progress(value: object) -> None:
             "step_progress: the body of a durable workflow is not a step; write "
             "yield from free_progress(value)"
         )
-    if scope is not None:
-        scope.add_progress(value)
-    elif current_call.get() is None and threading.current_thread() is not threading.main_thread():
+    write = progress_writer()
+    is_in_step = scope is not None or current_call.get() is not None
+    if write is not None:
+        write(value)
+    elif not is_in_step and threading.current_thread() is not threading.main_thread():
         # A step may have started this thread without its context, and would lose the entries
         # without noticing. On the main thread, the caller is a test or a script that has no log.
         raise RuntimeError(

@@ -134,18 +134,19 @@ def free_start[F](call: Program[Any, Any, F], *, id: str | None = None) -> Progr
 
 
 def free_progress(value: object) -> Program[None]:
-    """Report progress: append a value to a durable run's progress log.
+    """Report progress: append a value to the run's progress log.
 
-    `Durable.read_progress` yields the value, and the run's status has the latest one. It is stored
-    exactly once, with the run's next step or wait. It is not a step itself, so a deployment may add
-    or remove it. All other interpreters write it to the log `effactor.program`, at the level
-    "info". Inside of a step, use `step_progress`.
+    `Runs.read_progress` yields the value, and the run's status has the latest one. A durable run
+    stores it exactly once, with its next step or wait. It is not a step itself, so a deployment may
+    add or remove it. All other interpreters also write it to the log `effactor.program`, at the
+    level "info"; a run without an id has only that log. Inside of a step, use `step_progress`.
 
     Args:
         value: Any value that a durable run can store, such as `{"sent": 12, "of": 40}`.
 
     Returns:
-        A program that returns None.
+        A program that returns None. In a run with an id, it raises `Unencodable` if *value* cannot
+        be stored.
     """
     return ReportProgress(value)
 

@@ -6,14 +6,17 @@ from effactor import (
     Do,
     Runs,
     fail,
+    free_call,
     free_run_child,
     free_start,
+    free_thread,
     free_wait_for_signal,
     program,
     race,
+    recurs,
 )
 from effactor.errors import RunCancelled
-from effactor.programs import Again
+from effactor.programs import Again, free_progress, step_attempt, step_progress
 
 
 class NoDriver(Exception):
@@ -27,6 +30,7 @@ def ride(rider: str, stops: int = 1) -> Do[list[object]]:
     for _ in range(stops):
         place = yield from free_wait_for_signal("stop")
         seen.append(place)
+        yield from free_progress(seen)
     return seen
 
 
@@ -41,6 +45,7 @@ def metered_ride() -> Do[list[int]]:
 @program
 def refused_ride() -> Do[None, NoDriver]:
     yield from free_wait_for_signal("stop")
+    yield from free_progress("no driver")
     yield from fail(NoDriver())
 
 
@@ -63,6 +68,7 @@ def first_of_two() -> Do[list[object]]:
 @program
 def shuttle(seen: tuple[object, ...] = ()) -> Do[tuple[object, ...] | Again]:
     seen += ((yield from free_wait_for_signal("stop")),)
+    yield from free_progress(seen)
     return seen if len(seen) == 2 else Again(shuttle(seen))
 
 
@@ -85,6 +91,30 @@ def dispatcher(run: str) -> Do[str]:
         return str(error)
 
 
+def drive(miles: int) -> None:
+    """Report each mile. The first attempt breaks down after its last one."""
+    for mile in range(miles):
+        step_progress({"mile": mile, "attempt": step_attempt()})
+    if step_attempt() == 1:
+        raise NoDriver
+
+
+async def park() -> None:
+    step_progress("parking")
+    step_progress(None)
+
+
+@program
+def tracked_ride(miles: int) -> Do[object, Any]:
+    """Report progress from the body, from a repeated thread and from a coroutine."""
+    yield from free_progress("booked")
+    yield from free_thread(drive, miles).retry(recurs(1), on=NoDriver)
+    place = yield from free_wait_for_signal("stop").timeout(3600)
+    yield from free_call(park)
+    yield from free_call(park)
+    return place
+
+
 WORKFLOWS: Final[tuple[Any, ...]] = (
     ride,
     metered_ride,
@@ -94,6 +124,7 @@ WORKFLOWS: Final[tuple[Any, ...]] = (
     shuttle,
     tour,
     dispatcher,
+    tracked_ride,
 )
 
 

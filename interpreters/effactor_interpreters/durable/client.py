@@ -26,14 +26,18 @@ from effactor.programs._program import Program
 from effactor.topics._codecs import Codec
 from effactor_interpreters.durable.interpreter import (
     Durable,
-    check_progress_position,
 )
 from effactor_interpreters.durable.pages.history import RunHistory
 from effactor_interpreters.durable.records.programs import AnyFunction, Programs
 from effactor_interpreters.durable.sql.engine import SqlEngine
 from effactor_interpreters.runtime.interface.blocking import CallerThread, LoopThread, is_on_a_loop
 from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
-from effactor_interpreters.runtime.system.run_status import ProgressEntry, RunStatus, State
+from effactor_interpreters.runtime.system.run_status import (
+    ProgressEntry,
+    RunStatus,
+    State,
+    check_progress_position,
+)
 from effactor_interpreters.storage.forks import never_finalize, watch_forks
 from effactor_interpreters.storage.urls import is_url, plain_address
 from effactor_interpreters.storage.user_connections import user_connection

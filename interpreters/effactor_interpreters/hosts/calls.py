@@ -53,7 +53,7 @@ type OutletName = Literal["stream", "events", "sends", "counts", "progress"]
 * "events": the events of subtasks
 * "sends": a persistent actor's outgoing messages
 * "counts": the handler's checkpoint counters
-* "progress": entries for a durable run's progress log
+* "progress": entries for a run's progress log
 """
 
 type _FrameKind = Literal["call", "item"] | Outcome

@@ -10,7 +10,8 @@ from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple, cast, final, override
 
-from effactor._steps.progress import ProgressAttempt, StepProgress
+from effactor._steps.keys import StepKey
+from effactor._steps.progress import ProgressAttempt, StepProgress, WriteProgress
 from effactor._steps.subtasks import SubtaskId
 from effactor.actors._envelope import CancellationToken, MessageKind, SendOptions
 from effactor.actors._errors import AskLost
@@ -82,7 +83,8 @@ class ForwardedEnvelope(NamedTuple):
     # The attempt number of the durable step that the handler's checkpoints would belong to, or 0 if
     # there is no such step.
     step_attempt: int
-    has_progress_log: bool
+    has_progress_log: bool  # of a durable run
+    has_log_in_memory: bool
     # The data from which the handler derives its idempotency keys, if the message has such a key.
     scope: ForwardedScope | None
 
@@ -128,6 +130,7 @@ def _forwarded(
         is_traced=system.carrier.tracer is not None,
         step_attempt=0 if records is None else records.attempt,
         has_progress_log=envelope.progress is not None,
+        has_log_in_memory=envelope.write_progress is not None,
         scope=None if scope is None else scope.forwarded,
     )
 
@@ -240,6 +243,8 @@ class MessageConnection(CallConnection):
             outlets["counts"] = scope
         if envelope.progress is not None:
             outlets["progress"] = ProgressReceiver(self.system, envelope.progress)
+        elif envelope.write_progress is not None:
+            outlets["progress"] = ProgressReceiver(self.system, _OneStep(envelope.write_progress))
         make_trail = None
         relay = None if envelope.trail is None else envelope.trail.relay()
         if relay is not None:
@@ -309,6 +314,10 @@ class MessageConnection(CallConnection):
             envelope.trail = forwarded.make_trail(RemoteOutlet(answer, "events", 1, follows=True))
         envelope.checkpoints = None
         envelope.progress = RemoteProgress(answer) if forwarded.has_progress_log else None
+        envelope.log_of_run = None
+        envelope.write_progress = None
+        if forwarded.has_log_in_memory:
+            envelope.report_to(_RemoteLog(RemoteProgress(answer)), None)
         if forwarded.step_attempt:
             envelope.checkpoints = RefusedCheckpoints(answer, forwarded.step_attempt)
         if forwarded.scope is not None:
@@ -543,6 +552,31 @@ class RemoteProgress:
         entry = _ForwardedEntry(attempt.key, not attempt.has_written, encoded_value)
         attempt.has_written = True
         self._answer.via.put_item(self._answer.number, "progress", entry)
+
+
+@final
+class _RemoteLog:
+    """The log of a run in memory in the sender's process. All entries belong to the one ask."""
+
+    def __init__(self, remote: RemoteProgress) -> None:
+        self._remote = remote
+
+    def add(self, value: object) -> None:
+        self._remote.add_progress(value, ProgressAttempt(""))
+
+    def writer(self, key: StepKey | None, has_ended: Callable[[], bool]) -> WriteProgress:
+        return self.add
+
+
+@final
+class _OneStep:
+    """Hands the entries from a `_RemoteLog` to the writer of the ask."""
+
+    def __init__(self, write: WriteProgress) -> None:
+        self._write = write
+
+    def add_progress(self, value: object, attempt: ProgressAttempt) -> None:
+        self._write(value)
 
 
 @final

@@ -8,7 +8,10 @@ but each must come, and must be true of what the store has afterwards.
 """
 
 import asyncio
+import re
 from collections.abc import Awaitable, Callable
+from dataclasses import asdict
+from datetime import UTC, datetime
 from random import Random
 from typing import Any, Final, NamedTuple
 
@@ -25,9 +28,11 @@ from rides import (
     ride,
     shuttle,
     tour,
+    tracked_ride,
 )
 
 from effactor import ActorSystem, Durable, Runs
+from effactor.durable import RunStatus
 from effactor.errors import ActorStopped, RunCancelled, RunSuspended
 from effactor.interpreters import simulate
 from effactor_interpreters.runtime.system.actor_system import system_of
@@ -40,6 +45,19 @@ KEYS: Final = [None, None, "k1", "k2"]
 BAD_IDS: Final = [7, None, "", "a\nb", "é" * 501]
 BAD_NAMES: Final = [7, "\texit", "a\0b", "é" * 501]
 BAD_KEYS: Final = [7, "", "a\0b", "é" * 5000]
+POSITIONS: Final = [0, 0, 0, 1, 2, 5, 99]
+BAD_POSITIONS: Final = [-1, "1", None]
+VERBS: Final = {
+    "start": 4,
+    "run": 1,
+    "signal": 10,
+    "cancel": 2,
+    "result": 2,
+    "status": 5,
+    "read_progress": 4,
+}
+# Only a durable run keeps the signals that it has set aside, and makes up an id for each child.
+DURABLE_DETAILS: Final = re.compile(r" \(\d+ set aside.*|(?<=child run) '.*/(?!7').*|, due .*")
 SETTLED: Final = 5  # the virtual seconds after which no run has anything left to do
 
 
@@ -54,11 +72,13 @@ def draw_call(random: Random, number: int) -> Call:
         return random.choice(bad if random.random() < 0.04 else good)
 
     run = one_of(IDS, BAD_IDS)
-    (verb,) = random.choices(["start", "run", "signal", "cancel", "result"], [4, 1, 10, 2, 2])
+    (verb,) = random.choices(list(VERBS), list(VERBS.values()))
     if verb == "signal":
         value = number if random.random() < 0.6 else f"no number {number}"
         return Call(verb, (run, one_of(NAMES, BAD_NAMES), value), {"key": one_of(KEYS, BAD_KEYS)})
-    if verb in {"cancel", "result"}:
+    if verb == "read_progress":
+        return Call(verb, (run,), {"after": one_of(POSITIONS, BAD_POSITIONS)})
+    if verb in {"cancel", "result", "status"}:
         return Call(verb, (run,), {})
     other = random.choice(IDS)
     programs = [
@@ -66,6 +86,7 @@ def draw_call(random: Random, number: int) -> Call:
         *(refused_ride(), paid_ride(), first_of_two(), shuttle()),
         *[tour(other)] * 5,
         *[metered_ride()] * 5,
+        *(tracked_ride(0), tracked_ride(1), tracked_ride(2), tracked_ride(3)),
         *(tour(None), dispatcher(other)),
     ]
     return Call(verb, (random.choice(programs),), {"id": run})
@@ -81,22 +102,60 @@ def shown(error: Exception) -> tuple[type, str]:
     return type(error), text
 
 
+def compared(status: RunStatus, began: float) -> dict[str, object]:
+    """Return the fields of a status, without what differs between two engines in any case."""
+    fields = asdict(status)
+    for name in "started", "changed":
+        fields[name] = round(fields[name].timestamp() - began)
+    fields["waits"] = [DURABLE_DETAILS.sub("", wait) for wait in status.waits]
+    fields["traceback"] = "NoDriver" in status.traceback
+    return fields
+
+
+async def make(runs: Runs, call: Call, entries: list[object]) -> object:
+    """Make a call. If it reads progress, put each entry into *entries* as it comes."""
+    answer = getattr(runs, call.verb)(*call.args, **call.kwargs)
+    if call.verb != "read_progress":
+        return await answer
+    keys = [""]  # keys are random, so we number them
+    async for entry in answer:
+        if entry.key not in keys:
+            keys.append(entry.key)
+        entries.append(entry._replace(key=keys.index(entry.key)))
+    return None
+
+
 async def answers(runs: Runs, calls: list[Call]) -> list[object]:
-    seen: list[object] = []
-    for verb, args, kwargs in calls:
+    """Make a call every few seconds. A reader of progress continues during the later calls."""
+    began = datetime.now(UTC).timestamp()
+    seen: list[list[object]] = []
+
+    async def answer(call: Call, events: list[object]) -> None:
+        seconds = None if call.verb == "read_progress" else SETTLED - 1
         try:
-            seen.append(await asyncio.wait_for(getattr(runs, verb)(*args, **kwargs), SETTLED))
+            found = await asyncio.wait_for(make(runs, call, events), seconds)
+            events.append(compared(found, began) if isinstance(found, RunStatus) else found)
         except Exception as error:
-            seen.append(shown(error))
-        await asyncio.sleep(SETTLED)
-    return seen
+            events.append(shown(error))
+
+    async with asyncio.TaskGroup() as group:
+        tasks = []
+        for call in calls:
+            seen.append([])
+            tasks.append(group.create_task(answer(call, seen[-1])))
+            await asyncio.sleep(SETTLED)
+        for task in tasks:
+            task.cancel()
+    return list(seen)
 
 
 @pytest.mark.parametrize("seed", seeds(25))
 def test_runs_in_memory_answer_as_durable_runs_do(seed: int) -> None:
     random = Random(seed)
-    calls = [draw_call(random, number) for number in range(40)]
-    calls += [Call("result", (run,), {}) for run in IDS]
+    calls = [draw_call(random, number) for number in range(50)]
+    calls += [
+        Call(verb, (run,), {}) for verb in ("result", "status", "read_progress") for run in IDS
+    ]
 
     async def in_memory() -> list[object]:
         async with ActorSystem() as system:
@@ -108,7 +167,8 @@ def test_runs_in_memory_answer_as_durable_runs_do(seed: int) -> None:
 
     expected = simulate(durably, seed, jitter=0).value
     found = simulate(in_memory, seed, jitter=0).value
-    assert list(zip(calls, found, strict=True)) == list(zip(calls, expected, strict=True))
+    for call, in_memory_answer, durable_answer in zip(calls, found, expected, strict=True):
+        assert (call, in_memory_answer) == (call, durable_answer)
 
 
 class Arrivals:
@@ -135,10 +195,10 @@ class Arrivals:
             await asyncio.sleep(0)
 
     async def _answer(self, runs: Runs, system: ActorSystem, call: Call) -> object:
-        if system_of(system).is_closed and call.verb == "result":
+        if system_of(system).is_closed and call.verb in {"result", "read_progress"}:
             return None  # a `Durable` would wait for the next worker, as a client does
         try:
-            return await getattr(runs, call.verb)(*call.args, **call.kwargs)
+            return await make(runs, call, [])
         except Exception as error:
             return error
 

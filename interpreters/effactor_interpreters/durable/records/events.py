@@ -12,8 +12,8 @@ from datetime import datetime
 from typing import Final, Literal, NamedTuple, Self, final
 
 from effactor._internal.quoting import is_hiding_text
-from effactor._internal.unix_time import utc_datetime
 from effactor.programs._signals import RESERVED_PREFIX
+from effactor_interpreters.runtime.system.run_status import with_due_time
 from effactor_interpreters.storage.records import record_from
 from effactor_interpreters.storage.values import from_json
 
@@ -365,10 +365,7 @@ class RunWait(NamedTuple):
 
     def describe(self) -> str:
         """Return the description of the wait. For a timer, append the due time."""
-        if self.due is None:
-            return self.text
-        due = utc_datetime(min(self.due, LATEST_TIME))
-        return f"{self.text}, due {due:%Y-%m-%d %H:%M:%S} UTC"
+        return with_due_time(self.text, self.due)
 
 
 def due_time_in(description: str) -> float | None:

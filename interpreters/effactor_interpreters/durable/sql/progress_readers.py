@@ -14,7 +14,6 @@ import math
 from functools import partial
 from typing import Final, final
 
-from effactor._internal.quoting import quoted
 from effactor.programs._errors import RunSuspended
 from effactor_interpreters.durable.performing.performer import LOG
 from effactor_interpreters.durable.records.damage import LARGEST_COUNT
@@ -27,6 +26,7 @@ from effactor_interpreters.durable.sql.polling import Poller
 from effactor_interpreters.durable.sql.progress_log import PROGRESS, LogPosition, StoredBatch
 from effactor_interpreters.durable.sql.run_ownership import ENDED
 from effactor_interpreters.runtime.state.system import System
+from effactor_interpreters.runtime.system.run_status import no_such_entry_error
 from effactor_interpreters.storage.database import Database
 from effactor_interpreters.storage.errors import StoreFailed
 from effactor_interpreters.storage.transactions import Transaction, execute
@@ -68,10 +68,7 @@ def _look_up(positions: list[LogPosition]) -> Transaction[dict[LogPosition, _Ans
         elif run in outcomes and isinstance(error := outcomes[run].error, RunTooNew):
             answers[position] = error
         elif after > last_numbers[run]:
-            answers[position] = LookupError(
-                f"read_progress: after is {after}, but the log of the run {quoted(run)} ends at "
-                f"{last_numbers[run]}; pass after=0 to read it from its beginning"
-            )
+            answers[position] = no_such_entry_error(run, after, last_numbers[run])
         elif after < last_numbers[run]:
             behind.append(position)
         elif run in outcomes and (outcome := outcomes[run].exit_body or outcomes[run].error):

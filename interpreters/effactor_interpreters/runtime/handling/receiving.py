@@ -8,10 +8,12 @@ handles cancellation tokens, the time to live, streamed replies and the stop pol
 from asyncio import CancelledError
 from typing import TYPE_CHECKING, Any
 
+from effactor._steps.progress import current_writer
 from effactor._steps.scopes import KeyScope
 from effactor._steps.subtasks import SubtaskId
 from effactor._steps.work import unstored_work
 from effactor.actors._message import PLAIN_REPLY_TYPES, is_declared
+from effactor.actors._task import Task
 from effactor.events import Delivered, HandlerRaised, Replied
 from effactor_interpreters.fibers.context.spans import CurrentSpan
 from effactor_interpreters.fibers.context.topic_spans import process_span
@@ -274,7 +276,9 @@ def _receive_within_limits(envelope: MessageEnvelope, cell: Cell) -> Steps[Any]:
     stream = envelope.stream
     unlink_token = None if token is None else token.on_cancel(cell.cancel)
     # The handler's own asks inherit this message's cancellation token and tracing state.
-    is_followed = stream is not None or envelope.trail is not None
+    write_progress = envelope.write_progress
+    passes_log_on = write_progress is not None and type(envelope.message) is Task
+    is_followed = stream is not None or envelope.trail is not None or passes_log_on
     unstored = unstored_work_of(envelope)
     has_inheritable_state = token is not None or is_followed
     if has_inheritable_state:
@@ -285,6 +289,8 @@ def _receive_within_limits(envelope: MessageEnvelope, cell: Cell) -> Steps[Any]:
     try:
         if unstored is not None:
             unstored_work.set(unstored)
+        if write_progress is not None:
+            current_writer.set(write_progress)
         scope = scope_of(envelope, cell)
         if scope is None:
             return (yield from receive(envelope, cell, is_prepared=True))
@@ -296,6 +302,8 @@ def _receive_within_limits(envelope: MessageEnvelope, cell: Cell) -> Steps[Any]:
         # outside, this `finally` block may run in some other code's context.
         if unstored is not None and unstored_work.get() is unstored:
             unstored_work.set(None)
+        if write_progress is not None and current_writer.get() is write_progress:
+            current_writer.set(None)
         if is_followed:
             ACTS_FOR.set(acted_for)  # later messages must not appear to be caused by this one
         if unlink_token is not None:

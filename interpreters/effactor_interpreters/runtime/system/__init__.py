@@ -29,6 +29,7 @@ In a program:
 * `operations`: ask, tell, spawn, stop, `free_call`, `free_log` and the like; the table of them all
 * `streamed_asks`, `stream_loops`: `free_ask_stream`; opens sources, and `async for` over a stream
 * `runs_in_memory`: the runs that have an id: `system.runs`, `free_start`, and their children
+* `progress_in_memory`, `waits_in_memory`: the progress logs of those runs; what their status lists
 * `run_contents`: decides whether a start with a used id repeats the first one
 * `runs_protocol`: `Runs`, which `system.runs` and `Durable` both satisfy
 * `run_status`: `RunStatus` and `ProgressEntry`, which both of them return

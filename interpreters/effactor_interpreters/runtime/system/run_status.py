@@ -2,14 +2,19 @@
 
 from collections.abc import Iterable
 from dataclasses import dataclass, fields
-from datetime import datetime
+from datetime import UTC, datetime
 from typing import Any, Final, Literal, NamedTuple, final, override
 
-from effactor._internal.quoting import without_shared
+from effactor._internal.arguments import check_type, count
+from effactor._internal.quoting import quoted, without_shared
+from effactor._internal.unix_time import utc_datetime
+from effactor.programs._runs import check_run_id
 from effactor_interpreters.storage.plain_json import StoredValue
 
 State = Literal["running", "stuck", "succeeded", "failed", "cancelled"]
 
+KEPT_BYTES: Final = 16 << 20  # how much of its progress log a run keeps
+_LAST_SECOND: Final = datetime(9999, 12, 31, 23, 59, 59, tzinfo=UTC).timestamp()
 LISTED_UNREAD: Final = 20  # how many names of unread signals a status lists at most
 LISTED_WAITS: Final = 20  # how many steps, signal waits and timers a status lists at most
 
@@ -17,7 +22,9 @@ LISTED_WAITS: Final = 20  # how many steps, signal waits and timers a status lis
 @final
 @dataclass(frozen=True, slots=True)
 class RunStatus:
-    """The status of a durable run. A FastAPI endpoint can return it.
+    """The status of a run. A FastAPI endpoint can return it.
+
+    A run in memory is never stuck and has no rounds, so `step` and all fields after it are empty.
 
     Attributes:
         id: The id of the run.
@@ -81,13 +88,14 @@ class RunStatus:
 
 @final
 class ProgressEntry(NamedTuple):
-    """An entry of a run's progress log, as `Durable.read_progress` yields it.
+    """An entry of a run's progress log, as `Runs.read_progress` yields it.
 
     Attributes:
         number: It counts from 1, without gaps. Pass it as `after=` to continue reading.
         value: What was written. As in `RunStatus.progress`, it is a text if it cannot be decoded.
         key: Names the code that is repeated as a whole after a crash or a failure: the innermost
-            checkpoint, or else the step or the agent's task. It is empty for `free_progress`.
+            checkpoint, or else the step or the agent's task. In memory a checkpoint is repeated
+            with its step, and has the step's key. It is empty for `free_progress`.
         is_first: Whether an attempt of that code begins with this entry. Discard the earlier
             entries with this key then. It is False for `free_progress`, which is never repeated.
     """
@@ -96,6 +104,37 @@ class ProgressEntry(NamedTuple):
     value: Any
     key: str
     is_first: bool
+
+
+def check_progress_position(run: str, after: int) -> None:
+    """Check the arguments of `read_progress`."""
+    check_run_id("read_progress", run)
+    check_type("read_progress", "after", after, int, "an entry's number", "; write int(... or 0)")
+    count("read_progress", "after", after, 0)
+
+
+def no_such_entry_error(run: str, after: int, last_number: int) -> LookupError:
+    return LookupError(
+        f"read_progress: after is {after}, but the log of the run {quoted(run)} ends at "
+        f"{last_number}; pass after=0 to read it from its beginning"
+    )
+
+
+def deleted_entries_error(
+    run: str, after: int, oldest: int, further_bound: str = ""
+) -> LookupError:
+    return LookupError(
+        f"read_progress: the entries {after + 1} to {oldest - 1} of the run {quoted(run)} were "
+        f"deleted, because a run keeps only its latest {KEPT_BYTES >> 20} MiB{further_bound}; pass "
+        "after=0 to begin at the oldest entry that is kept"
+    )
+
+
+def with_due_time(text: str, due: float | None) -> str:
+    """Append the time *due*, in seconds since 1970, to the description of a timer."""
+    if due is None:
+        return text
+    return f"{text}, due {utc_datetime(min(due, _LAST_SECOND)):%Y-%m-%d %H:%M:%S} UTC"
 
 
 def listed_unread(names: Iterable[str]) -> list[str]:

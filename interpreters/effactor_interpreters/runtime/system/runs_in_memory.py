@@ -17,21 +17,23 @@ A child run is a fiber of its parent's `ProgramRun`, so that interrupts, reports
 treat it like any other branch. Under plain `run_free`, a child has no id of its own.
 """
 
+import asyncio
 from collections import deque
-from collections.abc import Callable, Generator, Sequence
+from collections.abc import AsyncGenerator, Callable, Generator, Sequence
+from datetime import timedelta
 from functools import partial
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Final, cast, final, override
 
 from effactor._internal.context_managers import contextmanager
-from effactor._internal.quoting import quoted
+from effactor._internal.quoting import JOINERS, error_text, quoted
 from effactor._steps.running_calls import current_call
 from effactor.actors._errors import ActorStopped, MailboxFull
 from effactor.programs._again import Again, in_rounds
 from effactor.programs._errors import RunCancelled
 from effactor.programs._exits import Died, Exit, Interrupted, Succeeded
 from effactor.programs._names import name_of
-from effactor.programs._program import AnyProgram, Program
+from effactor.programs._program import AnyProgram, Block, Handle, Program
 from effactor.programs._runs import (
     FAILED_BEFORE,
     RunChild,
@@ -40,8 +42,10 @@ from effactor.programs._runs import (
     check_signal_arguments,
     id_taken_error,
     run_ended_error,
+    text_of_call,
     used_key_error,
 )
+from effactor.programs._signals import is_reserved
 from effactor.programs._structure import require_program
 from effactor_interpreters.fibers.context.variables import using_values
 from effactor_interpreters.fibers.coordination import RunSignals
@@ -71,7 +75,16 @@ from effactor_interpreters.runtime.state.runs import (
     path_of_run,
     result_for_caller,
 )
+from effactor_interpreters.runtime.system.progress_in_memory import EndedLogs, ProgressLog
 from effactor_interpreters.runtime.system.run_contents import RunContent
+from effactor_interpreters.runtime.system.run_status import (
+    ProgressEntry,
+    RunStatus,
+    State,
+    check_progress_position,
+    listed_unread,
+)
+from effactor_interpreters.runtime.system.waits_in_memory import forks_of, listed_waits
 from effactor_interpreters.runtime.turns.run_queue import TELL_THRESHOLD
 
 if TYPE_CHECKING:
@@ -80,6 +93,9 @@ if TYPE_CHECKING:
 REMEMBERED_RUNS: Final = 10_000  # with chosen ids, and as many with generated ids
 REMEMBERED_KEYS: Final = 10_000  # for each run
 MAX_UNREAD_SIGNALS: Final = 10_000  # for each run
+_ENTRIES_PER_TURN: Final = 500  # a reader of progress lets others run after so many entries
+
+type _GetEdge = Callable[[], WaitEdge | None]
 
 
 @final
@@ -90,18 +106,106 @@ class _Run:
         fiber: None once the run has ended, so that an ended run keeps only its outcome alive.
         signals: They outlast the run, because it must still recognize their keys.
         waiters: The calls of `result` that wait.
+        changed: The time of the latest event that we have noted, by the world's clock.
     """
 
-    __slots__ = ("_traceback", "content", "fiber", "id", "outcome", "signals", "waiters")
+    __slots__ = (
+        "_call_text",
+        "_clock_at_start",
+        "_started",
+        "_system",
+        "_traceback",
+        "_traceback_at_end",
+        "_unread_at_end",
+        "changed",
+        "content",
+        "fiber",
+        "id",
+        "outcome",
+        "progress",
+        "signals",
+        "waiters",
+    )
 
-    def __init__(self, run_id: str, content: RunContent, fiber: Fiber[Sender]) -> None:
+    def __init__(self, system: System, run_id: str, content: RunContent, call: AnyProgram) -> None:
         self.id: Final = run_id
         self.content: Final = content
-        self.fiber: Fiber[Sender] | None = fiber
+        self.fiber: Fiber[Sender] | None = None
         self.outcome: Exit[Any, Any] | None = None
         self.signals: Final = RunSignals(run_id)
+        self.progress: Final = ProgressLog(system, run_id)
         self.waiters: dict[Reply, None] = {}
+        self._system = system
         self._traceback: TracebackType | None = None
+        self._traceback_at_end: TracebackType | None = None
+        self._unread_at_end: tuple[str, ...] = ()
+        # We keep a text, because an ended run must not keep its arguments alive.
+        self._call_text = _text_of(call)
+        self._started = system.world.now()
+        self._clock_at_start = system.world.clock()
+        self.changed: float = self._clock_at_start
+
+    def on_end(self, outcome: Exit[Any, Any]) -> None:
+        self.fiber = None
+        self.outcome = outcome
+        self.changed = self._system.world.clock()
+        self._unread_at_end = self._unread_signals()
+        self.progress.close()
+        if not isinstance(outcome, Succeeded | Interrupted):
+            self._traceback_at_end = getattr(error_of(outcome), "__traceback__", None)
+
+    def status(self) -> RunStatus:
+        waits = [] if self.fiber is None else listed_waits(self.fiber)
+        began = (wait.since for wait in waits if wait.since is not None)
+        self.changed = max(self.changed, self.progress.last_step_at, *began)
+        clock_offset = self._started.timestamp() - self._clock_at_start
+        state = _state_of(self.outcome)
+        error = error_of(self.outcome) if self.outcome is not None and state == "failed" else None
+        return RunStatus(
+            self.id,
+            self._call_text,
+            state,
+            self._started,
+            self._started + timedelta(seconds=self.changed - self._clock_at_start),
+            waits=tuple(wait.describe(clock_offset) for wait in waits),
+            reason=error_text(error, keep=JOINERS) if state == "failed" else "",
+            progress=self.progress.latest_value(),
+            unread_signals=self._unread_at_end or self._unread_signals(),
+            traceback=self._traceback_text(error) if isinstance(error, BaseException) else "",
+        )
+
+    def _unread_signals(self) -> tuple[str, ...]:
+        names = self.signals.unread_names()
+        return tuple(listed_unread(name for name in names if not is_reserved(name)))
+
+    def _traceback_text(self, error: BaseException) -> str:
+        """Format the run's error without the frames that callers of `result` have added to it."""
+        # That module is slow to import, so only a system that shows a failure pays for it.
+        from effactor_interpreters.storage.logged_errors import traceback_of
+
+        with_callers = error.__traceback__
+        try:
+            return traceback_of(BaseException.with_traceback(error, self._traceback_at_end))
+        finally:
+            BaseException.with_traceback(error, with_callers)
+
+    async def wait_for_entry(self, after: int) -> None:
+        cell = self._system.current_cell()
+        edge = self._edge_of_reader
+        reader = self._system.loop.create_future() if cell is None else _WaitForRun(self.id, edge)
+        self.progress.readers[reader] = None
+        try:
+            # A thread that has written since our last look may not have seen the reader.
+            if self.progress.last_number == after:
+                with self._detecting_deadlocks(cell, edge):
+                    await replies.outcome(reader)
+        finally:
+            del self.progress.readers[reader]
+
+    def _edge_of_reader(self) -> WaitEdge | None:
+        """Like `edge`, but None if a fork might still write the entry that a reader waits for."""
+        has_forks = self.fiber is not None and next(forks_of(self.fiber), None) is not None
+        return None if has_forks else self.edge()
 
     async def result(self, system: System) -> Any:
         if self.outcome is None:
@@ -119,10 +223,10 @@ class _Run:
 
     async def _wait(self, system: System) -> None:
         cell = system.current_cell()
-        waiter = system.loop.create_future() if cell is None else _WaitForRun(self)
+        waiter = system.loop.create_future() if cell is None else _WaitForRun(self.id, self.edge)
         self.waiters[waiter] = None
         try:
-            with self._detecting_deadlocks(cell or self._actor_behind_call()):
+            with self._detecting_deadlocks(cell or self._actor_behind_call(), self.edge):
                 await replies.outcome(waiter)
         finally:
             del self.waiters[waiter]
@@ -140,7 +244,7 @@ class _Run:
         return fiber.owner
 
     @contextmanager
-    def _detecting_deadlocks(self, asker: Cell | None) -> Generator[None]:
+    def _detecting_deadlocks(self, asker: Cell | None, edge: _GetEdge) -> Generator[None]:
         """Look for a cycle through the waiting actor now, and after each turn of the run."""
         owner = None if self.fiber is None else self.fiber.owner
         if asker is None or not isinstance(owner, ProgramRun):
@@ -149,7 +253,7 @@ class _Run:
         check = partial(break_cycle_through_run, asker, self.id)
         owner.after_turn += (check,)
         try:
-            deadlock = deadlock_through_run(asker, self.id, self.edge())
+            deadlock = deadlock_through_run(asker, self.id, edge())
             if deadlock is not None:
                 raise deadlock
             yield
@@ -171,23 +275,37 @@ class _Run:
         pending = fiber.pending
         while isinstance(pending, _ChildWait):
             pending = pending.child.pending
-        get_edge: Callable[[], WaitEdge | None] | None = getattr(pending, "edge", None)
+        get_edge: _GetEdge | None = getattr(pending, "edge", None)
         return None if get_edge is None else get_edge()
+
+
+def _text_of(call: AnyProgram) -> str:
+    while isinstance(call, Handle):
+        call = call.source
+    return text_of_call(call, None) if isinstance(call, Block) else name_of(call)
+
+
+def _state_of(outcome: Exit[Any, Any] | None) -> State:
+    if outcome is None:
+        return "running"
+    if isinstance(outcome, Succeeded):
+        return "succeeded"
+    return "cancelled" if isinstance(outcome, Interrupted) else "failed"
 
 
 @final
 class _WaitForRun(Wait):
-    """A handler's wait for the end of a run."""
+    """A handler's wait for the end of a run, or for its next entry of progress."""
 
-    __slots__ = ("_run",)
+    __slots__ = ("_get_edge",)
 
-    def __init__(self, run: _Run) -> None:
-        super().__init__(None, f"the run {quoted(run.id)}")
-        self._run = run
+    def __init__(self, run_id: str, get_edge: _GetEdge) -> None:
+        super().__init__(None, f"the run {quoted(run_id)}")
+        self._get_edge = get_edge
 
     @override
     def edge(self) -> WaitEdge | None:
-        return None if self.finished else self._run.edge()
+        return None if self.finished else self._get_edge()
 
 
 def table_of_runs(system: System) -> RunTable:
@@ -210,10 +328,20 @@ class RunTable(Part):
         # The ids of the ended runs, oldest first.
         self._ended_chosen: deque[str] = deque()
         self._ended_generated: deque[str] = deque()
+        self._ended_logs = EndedLogs()
 
-    def begin(self, run_id: str, content: RunContent, program: AnyProgram) -> _Run:
-        """Add a run under a new id, and schedule its first turn."""
+    def begin(
+        self, run_id: str, content: RunContent, call: AnyProgram, starter: Fiber | None = None
+    ) -> _Run:
+        """Add a run under a new id, and schedule its first turn.
+
+        Like a fork, the run inherits the effect handlers of its *starter*.
+        """
         system = self._system
+        run = _Run(system, run_id, content, call)
+        program: AnyProgram = in_rounds(call)
+        if starter is not None:
+            program = AmongHandlers(program, starter.effects, starter.table)
         context = system.context_with_current_values()
         listed = system.carrier.capture_listed()
 
@@ -222,17 +350,17 @@ class RunTable(Part):
                 return ProgramRun(system, program)
 
         owner = context.run(create)
-        run = self.add(run_id, content, owner.fiber)
+        self.add(run, owner.fiber)
         owner.fiber.on_end = partial(self._on_root_ended, run, owner)
         owner.begin_in_background(run_id)
         return run
 
-    def add(self, run_id: str, content: RunContent, fiber: Fiber[Sender]) -> _Run:
-        """Give a new id to a fiber that has not begun."""
-        run = _Run(run_id, content, fiber)
+    def add(self, run: _Run, fiber: Fiber[Sender]) -> None:
+        """Add a run with a new id, whose fiber has not begun."""
+        run.fiber = fiber
         fiber.signals = run.signals
-        self.by_id[run_id] = run
-        return run
+        fiber.progress = run.progress
+        self.by_id[run.id] = run
 
     def _on_root_ended(self, run: _Run, owner: ProgramRun, outcome: Exit[Any, Any]) -> None:
         if run.outcome is not None:
@@ -259,8 +387,8 @@ class RunTable(Part):
         system = self._system
         if run.fiber is None:
             return
-        run.fiber = None
-        run.outcome = outcome
+        run.on_end(outcome)
+        self._ended_logs.add(run.progress)
         for name, value in run.signals.take_unread():
             reason = f"the run has ended without receiving the signal {quoted(name)}"
             system.dead_letter(value, _full_path(system, run.id), reason, UNREAD)
@@ -270,7 +398,7 @@ class RunTable(Part):
         ended = self._ended_chosen if run.content.is_id_chosen else self._ended_generated
         ended.append(run.id)
         if len(ended) > REMEMBERED_RUNS:
-            del self.by_id[ended.popleft()]
+            self._ended_logs.drop(self.by_id.pop(ended.popleft()).progress)
 
     @override
     def on_closed(self) -> None:
@@ -309,7 +437,7 @@ class RunsInMemory:
         run = self._table.by_id.get(run_id)
         if run is None:
             content = RunContent(where, system, program, is_compared=True)
-            return self._table.begin(run_id, content, in_rounds(program))
+            return self._table.begin(run_id, content, program)
         run.content.check_repetition(where, system, run_id, program)
         return run
 
@@ -334,20 +462,47 @@ class RunsInMemory:
         if not signals.has_room(MAX_UNREAD_SIGNALS):
             raise MailboxFull(_full_path(system, id), value, MAX_UNREAD_SIGNALS)
         system.world.observer.on_signal_sent(system, id, name)
+        run.changed = system.world.clock()
         signals.send(name, value, key)
         if len(signals.by_key) > REMEMBERED_KEYS:
             signals.by_key.popitem(last=False)
         await self._yield_now_and_then()
 
     async def cancel(self, id: str) -> bool:  # noqa: A002
-        fiber = self._find("cancel", id).fiber
-        if fiber is None:
+        run = self._find("cancel", id)
+        if run.fiber is None:
             return False
-        fiber.interrupt()
+        if not run.fiber.interrupted:
+            run.changed = self._system.world.clock()
+        run.fiber.interrupt()
         return True
 
     async def result(self, id: str) -> Any:  # noqa: A002
         return await self._find("result", id).result(self._system)
+
+    async def status(self, id: str) -> RunStatus:  # noqa: A002
+        return self._find("status", id).status()
+
+    def read_progress(self, id: str, *, after: int = 0) -> AsyncGenerator[ProgressEntry]:  # noqa: A002
+        check_progress_position(id, after)
+        return self._follow_progress(id, after)
+
+    async def _follow_progress(self, run_id: str, after: int) -> AsyncGenerator[ProgressEntry]:
+        run = self._find("read_progress", run_id)
+        yielded = 0
+        while True:
+            entry = run.progress.entry_after(after)
+            if entry is not None:
+                after = entry.number
+                yield entry
+                yielded += 1
+                if yielded % _ENTRIES_PER_TURN == 0:
+                    await asyncio.sleep(0)
+            elif run.outcome is None:
+                await run.wait_for_entry(after)
+            else:
+                await run.result(self._system)  # which raises unless the run has succeeded
+                return
 
     def _find(self, where: str, run_id: str) -> _Run:
         self._system.bind()
@@ -401,8 +556,7 @@ def start_independent(operation: StartIndependent[str], fiber: Fiber[Sender]) ->
         return run_id
     is_chosen = bool(operation.id)
     content = RunContent("free_start", system, call, is_compared=is_chosen, is_id_chosen=is_chosen)
-    # Like a fork, the new run inherits the effect handlers of the program that starts it.
-    table.begin(run_id, content, AmongHandlers(in_rounds(call), fiber.effects, fiber.table))
+    table.begin(run_id, content, call, fiber)
     return run_id
 
 
@@ -417,11 +571,13 @@ def run_child(operation: RunChild[Any, Any], fiber: Fiber[Sender]) -> object:
     run = None
     if operation.id is None:
         child.signals = RunSignals(fiber.signals.run)  # nobody can send to these
+        child.progress = None  # and nobody could read a log
     elif operation.id in table.by_id:
         raise id_taken_error(operation.id)
     else:
         content = RunContent("free_run_child", system, operation.call, is_compared=False)
-        run = table.add(operation.id, content, child)
+        run = _Run(system, operation.id, content, operation.call)
+        table.add(run, child)
     wait = _ChildWait(fiber, child, run)
     child.begin()
     return fiber.wait(wait)

@@ -1,13 +1,15 @@
 """`Runs`: the verbs that `system.runs` and `Durable` have in common."""
 
+from collections.abc import AsyncGenerator
 from typing import Any, Protocol
 
 from effactor.programs._again import Again
 from effactor.programs._program import Program
+from effactor_interpreters.runtime.system.run_status import ProgressEntry, RunStatus
 
 
 class Runs(Protocol):
-    """Starts workflows under ids that you choose, and signals, cancels and awaits them by id.
+    """Starts workflows under ids that you choose, and signals, cancels and follows them by id.
 
     `system.runs` keeps its runs in memory, live or in the simulator, and a `Durable` keeps them in
     a database. Give your service a `Runs`, and it works with both::
@@ -29,6 +31,9 @@ class Runs(Protocol):
       the workflow again.
     - An ended run keeps its result or its error. It holds an argument without `__eq__`, such as a
       session, only weakly, if the argument's class allows that.
+    - A run keeps the latest 16 MiB of its progress log, and all ended runs together keep 64 MiB. An
+      entry counts as its encoded value and 200 bytes. Beyond the second bound, the runs that have
+      ended first lose their entries, except for the last one if that has at most 1 KiB.
     - A run keeps 10,000 unread signals. Beyond that, `signal` raises `MailboxFull`. A signal that
       is unread when its run ends is a dead letter.
     - A run remembers the keys of its latest 10,000 signals. A repetition of an older signal counts
@@ -116,5 +121,44 @@ class Runs(Protocol):
             RunCancelled: If the run was cancelled, or a shutdown has interrupted it in memory.
             Deadlock: In memory, if a handler calls this, and the run waits for the handler's actor.
             LookupError: If there is no run with this id.
+        """
+        ...
+
+    async def status(self, id: str) -> RunStatus:  # noqa: A002
+        """Look up how a run is doing, without waiting for it: `(await runs.status(id)).state`.
+
+        Args:
+            id: The id of the run.
+
+        Returns:
+            A `RunStatus`. Its `state` is "running", "succeeded", "failed" or "cancelled", and that
+            of a durable run can also be "stuck". It also has the run's latest progress, and says
+            what the run waits for, or why it has failed.
+
+        Raises:
+            LookupError: If there is no run with this id.
+        """
+        ...
+
+    def read_progress(self, id: str, *, after: int = 0) -> AsyncGenerator[ProgressEntry]:  # noqa: A002
+        """Follow the progress that a run reports with `free_progress` and `step_progress`.
+
+        The loop first gets the entries that are kept, and then waits for new ones. It ends when the
+        run has succeeded, and otherwise raises the same error as `result`, after the last entry. It
+        continues if the workflow returns `Again`. A reader delays no run, and may leave the loop at
+        any time.
+
+        Args:
+            id: The id of the run. A child run reports its progress under its own id.
+            after: To continue after a disconnect, the `number` of the last entry that you have.
+                With 0, you begin at the oldest entry that is kept.
+
+        Returns:
+            An async iterator with a `ProgressEntry` for each reported value.
+
+        Raises:
+            LookupError: From the loop, if there is no run with this id, the run has no entry
+                *after* yet, or the entries that follow *after* were deleted.
+            Deadlock: From the loop in memory, as for `result`.
         """
         ...
