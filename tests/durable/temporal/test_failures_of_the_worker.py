@@ -136,6 +136,24 @@ async def test_a_failed_worker_leaves_without_waiting_for_its_pause(
     assert "does not end" not in caplog.text
 
 
+async def test_a_failed_worker_whose_shutdown_hangs_does_not_delay_the_end(
+    engine: Engine, outage: Outage, caplog: pytest.LogCaptureFixture
+) -> None:
+    async def hang(_worker: object) -> None:
+        CALLS.append("hangs")
+        await asyncio.Event().wait()
+
+    main = as_main(free_call(slow, "done", 0))
+    async with engine.process(main) as durable:
+        await ticking(durable.run(main(), id=engine.id))
+        with patch("temporalio.bridge.worker.Worker.finalize_shutdown", hang):
+            outage.is_on = True
+            await until(lambda: CALLS)
+        outage.is_on = False
+        await ticking(durable.run(main(), id=f"{engine.id} later"))
+    assert "does not end" not in caplog.text
+
+
 async def wait_the_first_time() -> str:
     CALLS.append("step")
     return await slow("done", DAY if CALLS == ["step"] else 0)

@@ -256,7 +256,10 @@ class TemporalWorker:
             self._ended.set_result(None)
 
     async def _work(self) -> None:
-        """Keep a worker of the SDK running until we leave."""
+        """Keep a worker of the SDK running until we leave.
+
+        We do not wait for the failed workers, whose shutdown can hang. `asyncio.run` cancels them.
+        """
         leaving = asyncio.wrap_future(self._leaving)
         path = self._state.connection.path
         delay = _FIRST_RESTART_DELAY
@@ -278,7 +281,6 @@ class TemporalWorker:
                 await asyncio.wait([leaving], timeout=delay)
                 delay = min(2 * delay, _MAX_RESTART_DELAY)
                 self._steps.on_restart()
-        await asyncio.gather(*(each.ended for each in self._sdk_workers), return_exceptions=True)
 
     def _must_end(self) -> bool:
         # Also end if the user's event loop is closed without exiting the `Durable` block.
