@@ -45,7 +45,6 @@ from effactor.programs._runs import (
     text_of_call,
     used_key_error,
 )
-from effactor.programs._signals import is_reserved
 from effactor.programs._structure import require_program
 from effactor_interpreters.fibers.context.variables import using_values
 from effactor_interpreters.fibers.coordination import RunSignals
@@ -78,11 +77,11 @@ from effactor_interpreters.runtime.state.runs import (
 from effactor_interpreters.runtime.system.progress_in_memory import EndedLogs, ProgressLog
 from effactor_interpreters.runtime.system.run_contents import RunContent
 from effactor_interpreters.runtime.system.run_status import (
+    LISTED_UNREAD,
     ProgressEntry,
     RunStatus,
     State,
     check_progress_position,
-    listed_unread,
 )
 from effactor_interpreters.runtime.system.waits_in_memory import forks_of, listed_waits
 from effactor_interpreters.runtime.turns.run_queue import TELL_THRESHOLD
@@ -116,6 +115,7 @@ class _Run:
         "_system",
         "_traceback",
         "_traceback_at_end",
+        "_traceback_in_status",
         "_unread_at_end",
         "changed",
         "content",
@@ -138,6 +138,7 @@ class _Run:
         self._system = system
         self._traceback: TracebackType | None = None
         self._traceback_at_end: TracebackType | None = None
+        self._traceback_in_status = ""  # made at the first request, because that is slow
         self._unread_at_end: tuple[str, ...] = ()
         # We keep a text, because an ended run must not keep its arguments alive.
         self._call_text = _text_of(call)
@@ -149,7 +150,7 @@ class _Run:
         self.fiber = None
         self.outcome = outcome
         self.changed = self._system.world.clock()
-        self._unread_at_end = self._unread_signals()
+        self._unread_at_end = self.signals.unread_names(LISTED_UNREAD)
         self.progress.close()
         if not isinstance(outcome, Succeeded | Interrupted):
             self._traceback_at_end = getattr(error_of(outcome), "__traceback__", None)
@@ -161,6 +162,8 @@ class _Run:
         clock_offset = self._started.timestamp() - self._clock_at_start
         state = _state_of(self.outcome)
         error = error_of(self.outcome) if self.outcome is not None and state == "failed" else None
+        if isinstance(error, BaseException) and not self._traceback_in_status:
+            self._traceback_in_status = self._traceback_text(error)
         return RunStatus(
             self.id,
             self._call_text,
@@ -170,13 +173,9 @@ class _Run:
             waits=tuple(wait.describe(clock_offset) for wait in waits),
             reason=error_text(error, keep=JOINERS) if state == "failed" else "",
             progress=self.progress.latest_value(),
-            unread_signals=self._unread_at_end or self._unread_signals(),
-            traceback=self._traceback_text(error) if isinstance(error, BaseException) else "",
+            unread_signals=self._unread_at_end or self.signals.unread_names(LISTED_UNREAD),
+            traceback=self._traceback_in_status,
         )
-
-    def _unread_signals(self) -> tuple[str, ...]:
-        names = self.signals.unread_names()
-        return tuple(listed_unread(name for name in names if not is_reserved(name)))
 
     def _traceback_text(self, error: BaseException) -> str:
         """Format the run's error without the frames that callers of `result` have added to it."""
