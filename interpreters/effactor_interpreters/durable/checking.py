@@ -16,7 +16,7 @@ from effactor._internal.quoting import quoted
 from effactor.programs._errors import RunStuck
 from effactor.topics._errors import Undecodable
 from effactor_interpreters.durable.actor_checking import CheckedActors, check_actors
-from effactor_interpreters.durable.ended_checking import check_ended_run
+from effactor_interpreters.durable.ended_checking import difference_of_ended_run
 from effactor_interpreters.durable.engine import (
     Engine,
     PendingRound,
@@ -164,10 +164,22 @@ async def check_chosen_runs(
     """
     errors = CheckedRuns()
     steps = StepChecker(engine, store, environment.programs.values)
+
+    async def check_one(run: str) -> None:
+        # The loop repeats if the run ends between the two reads.
+        while (journal := await engine.ended_journal(run)) is None:
+            snapshot = await engine.snapshot(run)
+            if snapshot is not None:
+                await _check_run(run, snapshot, environment, steps, checks_steps=checks_steps)
+                return
+        difference = await difference_of_ended_run(run, journal, environment)
+        if difference is not None:
+            errors[run] = difference
+
     for run in runs:
         try:
             with _reporting(run, errors, environment):
-                await _check_any_run(run, engine, environment, steps, checks_steps=checks_steps)
+                await check_one(run)
         except LookupError:
             if run not in may_be_pruned:
                 raise
@@ -176,18 +188,6 @@ async def check_chosen_runs(
         if errors._has_met_plain_answer:
             break
     return errors
-
-
-async def _check_any_run(
-    run: str, engine: Engine, environment: Environment, steps: StepChecker, *, checks_steps: bool
-) -> None:
-    # The loop repeats if the run ends between the two reads.
-    while (journal := await engine.ended_journal(run)) is None:
-        snapshot = await engine.snapshot(run)
-        if snapshot is not None:
-            await _check_run(run, snapshot, environment, steps, checks_steps=checks_steps)
-            return
-    await check_ended_run(run, journal, environment)
 
 
 @contextmanager

@@ -42,27 +42,28 @@ class _ChangedRun(RunStuck):
         return f"the run {quoted_name(self.id)} has ended, and its replay differs: {self.reason}"
 
 
-async def check_ended_run(
+async def difference_of_ended_run(
     run: str, journal: Sequence[JournalEvent], environment: Environment
-) -> None:
-    """Raise `RunStuck` if the current code takes other steps than *journal*, or ends otherwise."""
+) -> RunStuck | None:
+    """Return a report if the current code takes other steps than *journal*, or ends otherwise.
+
+    We do not raise the report, because its traceback would keep the whole journal in memory.
+    """
     *events, end = journal
-    passed = _events_to_replay(events)
-    if not passed:
-        return  # no worker has begun the run
-    machine = Machine(run, environment, passed, is_silent=True, is_check=True)
+    seen = _events_to_replay(events)
+    if not seen:
+        return None  # no worker has begun the run
+    machine = Machine(run, environment, seen, is_silent=True, is_check=True)
     try:
         await replay_cooperatively(machine.replay(), asyncio.Lock())
-        if end.what != TERMINATED or end.key != "cancelled":
-            _compare_ends(machine, end)
-    except PlainAnswerInCheck, _ChangedRun:
+        is_terminated = end.key == "cancelled" and end.what == TERMINATED
+        return None if is_terminated else _difference_of_ends(machine, end)
+    except PlainAnswerInCheck:
         raise
     except RunStuck as error:
-        is_stuck_as_before = machine.event.number == passed[-1].number and not passed[-1].is_settled
-        if not is_stuck_as_before:
-            raise _ChangedRun(
-                run, error.reason, error.position, error.stored, error.found
-            ) from None
+        if machine.event.number == seen[-1].number and not seen[-1].is_settled:
+            return None  # the run itself was stuck at this event
+        return _ChangedRun(run, error.reason, error.position, error.stored, error.found)
     finally:
         machine.close()
 
@@ -80,18 +81,18 @@ def _events_to_replay(events: Sequence[JournalEvent]) -> list[JournalEvent]:
     return seen
 
 
-def _compare_ends(machine: Machine, end: JournalEvent) -> None:
+def _difference_of_ends(machine: Machine, end: JournalEvent) -> RunStuck | None:
     values = machine.values
     if machine.ending is not None and machine.ending.body == end.body:
-        return
+        return None
     try:
         stored = values.loads_exit(end.body)
         # Read the new outcome as a caller would, so that both have passed the same conversions.
         found = None if machine.ending is None else values.loads_exit(machine.ending.body)
     except Undecodable as error:
-        raise _ChangedRun(machine.run, f"its outcome cannot be read: {error}") from None
+        return _ChangedRun(machine.run, f"its outcome cannot be read: {error}")
     if found is not None and _is_same_end(stored, found, values):
-        return
+        return None
     with values.naming_shared():
         stored_text = _describe_stored(stored)
         found_text = _describe_found(found, machine)
@@ -103,8 +104,10 @@ def _compare_ends(machine: Machine, end: JournalEvent) -> None:
         found_outline = "returns another value"
     reason = f"its journal has {stored_outline}, but this code {found_outline}"
     difference = _ChangedRun(machine.run, reason, "", stored_text, found_text)
-    cause = None if machine.outcome is None else error_of(machine.outcome)
-    raise difference from (cause if isinstance(cause, Exception) else None)
+    cause = None if found is None else error_of(found)
+    if isinstance(cause, Exception):
+        difference.__cause__ = cause  # a decoded exception has a note on where it was raised
+    return difference
 
 
 def _is_same_end(stored: Exit[Any, Any], found: Exit[Any, Any], values: Values) -> bool:

@@ -348,6 +348,20 @@ async def test_only_the_attributes_of_a_report_have_the_text_of_a_result() -> No
     assert str(pickle.loads(pickle.dumps(problem))) == str(problem)
 
 
+@simulated
+async def test_a_report_says_where_the_code_raises_and_keeps_no_frames() -> None:
+    engine = Engine("shop.db", {}, id="r")
+    await end_run(engine, FIRST)
+    other_step = (await checked(engine, OTHER))["r"]
+    assert other_step.__traceback__ is None
+    assert other_step.__context__ is None
+    bug = (await checked(engine, FIRST.map(explode)))["r"]
+    assert bug.__traceback__ is None
+    assert isinstance(bug.__cause__, KeyError)
+    assert bug.__cause__.__traceback__ is None
+    assert "explode" in "".join(bug.__cause__.__notes__)
+
+
 @dataclass(frozen=True)
 class Price(Effect[int]):
     pass
