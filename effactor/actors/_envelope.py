@@ -5,7 +5,7 @@
 
 from collections import OrderedDict
 from collections.abc import Awaitable, Callable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, fields
 from datetime import datetime
 from inspect import iscoroutinefunction
 from types import FunctionType
@@ -34,6 +34,7 @@ from effactor._internal.input_limits import check_key
 from effactor._internal.lazy import lazy_module
 from effactor._internal.quoting import outlined, quoted
 from effactor.actors._message import check_priority
+from effactor.programs._spelling import Spelling, spelled
 
 if TYPE_CHECKING:
     from effactor import actors
@@ -305,6 +306,13 @@ class SendOptions:
     def __hash__(self) -> int:
         # Leave out the headers, because their values may be unhashable.
         return hash((self.id, self.correlation_id, self.priority, self.time_to_live))
+
+    def __effactor_spelling__(self) -> Spelling:
+        """Return the call that builds these options, for the repr of a program."""
+        options = {each.name: getattr(self, each.name) for each in fields(self)}
+        if not self.headers:
+            del options["headers"]
+        return spelled(SendOptions, **options)
 
 
 class Asking(TypedDict, total=False):

@@ -11,6 +11,7 @@ from effactor.programs._again import Again
 from effactor.programs._operation import Operation, R_co
 from effactor.programs._program import Block, Program
 from effactor.programs._signals import check_signal_name
+from effactor.programs._spelling import Spelling, spelled
 
 
 @final
@@ -30,6 +31,10 @@ class RunChild(Operation[R_co, E_co]):
     def describe(self) -> str:
         return f"run the child {text_of_call(self.call, self.id)}"
 
+    @override
+    def __effactor_spelling__(self) -> Spelling:
+        return spelled(free_run_child, self.call, id=self.id)
+
 
 @final
 @structure.slotted
@@ -48,6 +53,10 @@ class StartIndependent(Operation[R_co]):
     def describe(self) -> str:
         return f"start the run {text_of_call(self.call, self.id)}"
 
+    @override
+    def __effactor_spelling__(self) -> Spelling:
+        return spelled(free_start, self.call, id=self.id)
+
 
 @final
 @structure.slotted
@@ -63,6 +72,10 @@ class ReportProgress(Operation[None]):
     @override
     def describe(self) -> str:
         return f"progress {quoted(self.value)}"
+
+    @override
+    def __effactor_spelling__(self) -> Spelling:
+        return spelled(free_progress, self.value)
 
 
 # A program that returns `Again` continues as another program. If `Again` is its only result type,

@@ -14,6 +14,8 @@ Invariants:
 * Inside `quoted`, a program is written by `_structure.render`, as its classes and fields. Journals
   store those texts, and a workflow may pass the text of an error to a step, so they must not
   change.
+* A stored run may have passed a repr of that form to a step. So we report both forms to
+  `on_outline`, with which a replay recognizes the step.
 """
 
 import functools
@@ -23,11 +25,20 @@ import math
 from collections.abc import Callable, Iterable, Mapping
 from contextvars import ContextVar
 from dataclasses import dataclass
-from types import FunctionType, NoneType, UnionType
+from types import FunctionType, MethodType, NoneType, UnionType
 from typing import Any, Final, NamedTuple, get_args, get_origin
 
 from effactor._internal.lazy_annotations import cached_signature
-from effactor._internal.quoting import class_of, is_quoting, is_shared, quoted, without_credentials
+from effactor._internal.module_names import is_effactor_module
+from effactor._internal.quoting import (
+    class_of,
+    is_quoting,
+    is_shared,
+    noted_outline,
+    quoted,
+    stable_repr,
+    without_credentials,
+)
 from effactor.programs._structure import ProgramNode, render
 
 
@@ -125,7 +136,9 @@ def expression(node: ProgramNode) -> str:
         return render(node)
     writer = _Writer(_WHOLE)
     text = writer.write_root(node)
-    return _Writer(_SHORTENED).write_root(node) if writer.is_incomplete else text
+    if writer.is_incomplete:
+        text = _Writer(_SHORTENED).write_root(node)
+    return noted_outline(text, lambda: stable_repr(node))
 
 
 class _Writer:
@@ -170,6 +183,8 @@ class _Writer:
         if cls is functools.partial:
             arguments = ", ..." if value.args or value.keywords else ""  # they may be secrets
             return f"functools.partial({self.write(value.func)}{arguments})"
+        if cls is MethodType and is_effactor_module(class_of(value.__self__).__module__):
+            return f"{self.write(value.__self__)}.{value.__name__}"  # such as `ref.free_tell`
         return _name_or_literal(value) or quoted(value, self._limits.characters_of_value)
 
     def _one_level_deeper[T](self, write: Callable[[T], str], value: T) -> str:

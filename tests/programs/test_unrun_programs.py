@@ -404,15 +404,15 @@ def test_a_function_in_map_is_part_of_the_body(interpreter: Interpreter) -> None
 
 @in_every_interpreter
 def test_a_body_may_use_repr(interpreter: Interpreter) -> None:
-    assert interpreter(writes(repr)) == "Uuid()"
+    assert interpreter(writes(repr)) == "free_uuid()"
 
 
 def test_tests_and_scripts_may_print_a_program() -> None:
     def scenario(sim: Simulation) -> list[str]:
         return [f"{free_uuid()}", sim.run(free_call(lambda: str(free_uuid())))]
 
-    assert simulate(scenario).value == ["Uuid()", "Uuid()"]
-    assert f"{free_uuid()}" == "Uuid()"
+    assert simulate(scenario).value == ["free_uuid()", "free_uuid()"]
+    assert f"{free_uuid()}" == "free_uuid()"
 
 
 def mail(voucher: object) -> str:
@@ -462,12 +462,12 @@ def describes_later(operation: Operation[Any, Any]) -> Do[str]:
 @in_every_interpreter
 @pytest.mark.parametrize("handler", [describes, describes_later])
 def test_a_handler_may_print_its_operation(interpreter: Interpreter, handler: Any) -> None:
-    assert interpreter(handle(Operation)(handler)(free_uuid())) == "got Uuid()"
+    assert interpreter(handle(Operation)(handler)(free_uuid())) == "got free_uuid()"
 
 
 def test_a_function_of_run_free_may_print_its_operation() -> None:
     uuid: AnyProgram = free_uuid()
-    assert simulation(lambda: run_free(uuid, {type(uuid): describes})) == "got Uuid()"
+    assert simulation(lambda: run_free(uuid, {type(uuid): describes})) == "got free_uuid()"
 
 
 def test_the_check_of_a_definition_runs_no_code_of_the_user() -> None:

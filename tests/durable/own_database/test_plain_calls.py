@@ -1,6 +1,7 @@
 """A `@transaction` or `@atomic` that is called like a plain function fails."""
 
 import asyncio
+import copy
 import subprocess
 import sys
 from collections.abc import Callable, Generator
@@ -184,3 +185,11 @@ def test_a_view_of_django_that_calls_an_atomic_fails() -> None:
     output = subprocess.check_output([sys.executable, "-c", VIEWS_OF_DJANGO], text=True)
     assert output.count("mark_paid: a call of this @atomic only builds a step") == 4
     assert output.endswith("b'7'\nb'8'\n")
+
+
+def test_a_transaction_prints_and_is_copied_as_the_call_of_its_function() -> None:
+    step: Any = mark_paid(1)
+    assert repr(step.retry(2)) == "mark_paid(1).retry(2)"
+    assert copy.replace(step, args=(2,)) == mark_paid(2)
+    with pytest.raises(ValueError, match="leave out in_thread"):
+        copy.replace(step, in_thread=False)

@@ -19,7 +19,7 @@ from effactor import (
     free_wait_for_signal,
     program,
 )
-from effactor._internal.quoting import showing_text
+from effactor._internal.quoting import showing_text, stable_repr
 from effactor.errors import RunStuck
 
 SKUS = ["lamp", "desk", "chair", "shelf", "rug", "sofa"]
@@ -79,3 +79,30 @@ async def test_another_change_of_the_arguments_is_still_found(engine: Engine) ->
     await engine.suspend(version(has_values=True))
     with pytest.raises(RunStuck, match="with other arguments"):
         await engine.finish(version(has_values=False, amount=6), signals="go")
+
+
+def audited(write: Callable[[object], str], sku: str = "lamp") -> Any:
+    @program
+    def order() -> Do[object, Any]:
+        reserve = free_call(notify, Reserve(sku)).timeout(3)
+        yield from free_call(notify, f"about to run {write(reserve)}")
+        yield from free_wait_for_signal("go")
+        return (yield from free_call(notify, write(reserve)))
+
+    return order
+
+
+@on_engines("simulated", "sqlite")
+async def test_a_run_that_has_passed_the_fields_of_a_program_to_a_step_continues(
+    engine: Engine,
+) -> None:
+    await engine.suspend(audited(stable_repr))
+    text = await engine.finish(audited(repr), signals="go")
+    assert text == "free_call(notify, Reserve(sku='lamp')).timeout(3)"
+
+
+@on_engines("simulated")
+async def test_the_repr_of_another_program_is_still_found(engine: Engine) -> None:
+    await engine.suspend(audited(stable_repr))
+    with pytest.raises(RunStuck, match="with other arguments"):
+        await engine.finish(audited(repr, "desk"), signals="go")

@@ -6,6 +6,8 @@ so the digests differ. We remember which values the replay has outlined, put the
 arguments, and compare the digest again. A match is exact, so any other change of the arguments
 makes the run stuck. If the step has not ended, `former_arguments` gives it the matching texts.
 
+The repr of a program is matched in the same way: a stored run may have it as classes and fields.
+
 Rejected: letting errors show their values in a replay. The journal does not say which form a text
 has, and the program would pass those texts on to new steps and to its log.
 """
