@@ -33,7 +33,7 @@ def _ended_runs(shell: Shell, monkeypatch: pytest.MonkeyPatch) -> None:
     """Store the runs "order-1" to "order-3", of which the first is two days old."""
     shell.write("original.py", ORDERS.format(line=""))
     shell.write("cheaper.py", ORDERS.format(line="total -= price != 2"))
-    monkeypatch.syspath_prepend(shell.folder)
+    monkeypatch.setattr(sys, "path", [str(shell.folder), *sys.path])
     order = import_module("original").order
 
     async def place_orders() -> None:

@@ -313,21 +313,16 @@ async def test_a_result_may_gain_a_field_but_must_stay_readable() -> None:
     assert "its outcome cannot be read" in problems["r"].reason
 
 
+@dataclass
 class Secret:
-    def __init__(self, text: str) -> None:
-        self.text = text
-
-    def __eq__(self, other: object) -> bool:
-        return isinstance(other, Secret) and other.text == self.text
-
-    __hash__ = None  # type: ignore[assignment]
+    text: str
 
 
 @simulated
 async def test_results_are_compared_although_a_codec_encrypts_them() -> None:
     nonces = count()
     codec = Codec().with_(
-        Secret, encode=lambda it: [next(nonces), it.text], decode=lambda data: Secret(data[1])
+        Secret, encode=lambda it: [next(nonces), it.text], decode=lambda data: Secret(str(data[1]))
     )
     for text, reported in ("a", []), ("a", []), ("b", ["r"]):
         main = as_main(pure([Secret(text)]))
