@@ -277,7 +277,8 @@ def _receive_within_limits(envelope: MessageEnvelope, cell: Cell) -> Steps[Any]:
     unlink_token = None if token is None else token.on_cancel(cell.cancel)
     # The handler's own asks inherit this message's cancellation token and tracing state.
     write_progress = envelope.write_progress
-    passes_log_on = write_progress is not None and type(envelope.message) is Task
+    message: object = envelope.message
+    passes_log_on = write_progress is not None and type(message) is Task
     is_followed = stream is not None or envelope.trail is not None or passes_log_on
     unstored = unstored_work_of(envelope)
     has_inheritable_state = token is not None or is_followed
