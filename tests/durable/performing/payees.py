@@ -36,8 +36,13 @@ class Invoice:
 # Each function makes an argument from the name of a payee.
 ARGUMENTS = {"unlisted member": Payee}
 if sys.version_info >= (3, 15):
+
+    class FrozenInvoice(builtins.frozendict):
+        pass
+
     ARGUMENTS |= {
         "frozendict": lambda name: builtins.frozendict(to=name),
+        "subclass of frozendict": lambda name: FrozenInvoice(to=name),
         "frozendict in a field": lambda name: [Invoice(builtins.frozendict(to=name))],
         "frozendict in an exception": lambda name: ValueError(builtins.frozendict(to=name)),
         "sentinel": cache(builtins.sentinel),

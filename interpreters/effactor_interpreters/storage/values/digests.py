@@ -286,6 +286,10 @@ class Digester:
         plain = as_builtin_value(value)
         if plain is not None:
             return self._text(plain)
+        if FROZENDICT is not None and issubclass(cls, FROZENDICT):
+            # A subclass cannot be stored, so only its exact string has the entries.
+            self.is_coarse = True
+            return self._mapping(value) if self._is_exact else self._opaque(value)
         return self._code(value)
 
     def _attributes(self, value: object, layout: Layout) -> dict[str, object]:
