@@ -8,7 +8,7 @@ continue it. Python closes it when the last reference goes. If that reference is
 the generator's context, so that a `with` block in the generator ends where it has begun.
 """
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextvars import copy_context
 from itertools import repeat
 from operator import attrgetter
@@ -44,4 +44,5 @@ def iterate(source: Source[Any]) -> Iterator[Any]:
         context = holder.context
     # The result refers only to the holder, which so outlives it.
     iterators = map(attrgetter("origin"), repeat(holder))
-    return map(context.run, repeat(next), iterators)
+    run: Callable[..., object] = context.run
+    return map(run, repeat(next), iterators)

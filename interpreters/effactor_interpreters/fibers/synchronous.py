@@ -292,7 +292,7 @@ def run_free[A](
     if handlers:
         program, table = _with_handlers(program, handlers)
     owner = VirtualOwner()
-    fiber = Fiber(table, owner)
+    fiber: Fiber = Fiber(table, owner)
     result: A = answer_of(owner.run(fiber, program))
     if type(result) is Again:
         result = fiber.context.run(run_free, rounds_after(program, result), handlers)

@@ -86,7 +86,8 @@ class RunTimer:
         """Return whether *fiber* has begun inside this timeout after its deadline."""
         if self.parts_when_due is None or fiber in self.parts_when_due.fibers:
             return False
-        return self.timers.is_open(self) and self.program in fiber_and_ancestors(fiber)
+        is_inside = any(each is self.program for each in fiber_and_ancestors(fiber))
+        return is_inside and self.timers.is_open(self)
 
     @property
     def is_backoff(self) -> bool:

@@ -297,9 +297,10 @@ class TemporalWorker:
         self._sdk_workers = [each for each in self._sdk_workers if not each.ended.done()] + [worker]
         if not self._created.done():
             self._created.set_result(None)
+        endings: list[asyncio.Future[Any]] = [worker.failure, leaving]
         while not (worker.failure.done() or self._must_end()):
             await asyncio.wait(
-                [worker.failure, leaving],
+                endings,
                 timeout=_CLOSED_LOOP_INTERVAL,
                 return_when=asyncio.FIRST_COMPLETED,
             )

@@ -102,7 +102,7 @@ def _compared_tree(program: AnyProgram) -> tuple[AnyProgram, list[tuple[_Call, o
     def part_of(node: object, leaf: object) -> _Part:
         if not isinstance(node, Block):
             return _part_of_tree(node, leaf)
-        call = cast("_Call", node)
+        call: _Call = node  # pyright: ignore[reportUnknownVariableType]
         if leaf is call.function or _has_equality(leaf):
             return _Part(leaf)
         left_out.append((call, leaf))
