@@ -92,3 +92,14 @@ async def test_without_a_loss_a_lack_of_room_fails_the_spawn(
     cluster.room = 2
     with pytest.raises(TimeoutError, match="no host has started"):
         await system.spawn(pool(Counter, 3), dispatcher="far")
+
+
+@on_cluster
+async def test_a_lack_of_room_fails_the_spawn_if_the_last_host_was_lost(
+    system: ActorSystem, cluster: Cluster
+) -> None:
+    await system.spawn(Counter, "lost", dispatcher="far")
+    cluster.room = 0
+    await cluster.lose_node_of("/lost")
+    with pytest.raises(TimeoutError, match="no host has started"):
+        await system.spawn(Counter, dispatcher="far")

@@ -5,11 +5,13 @@ from collections.abc import AsyncIterator
 from datetime import UTC, datetime, timedelta
 from zoneinfo import ZoneInfo
 
+import pytest
 from stream_agents.held_commits import stored_entries
 
 from effactor.brokers import MemoryBroker
 from effactor.interpreters import Simulation, simulate
 from effactor.stream_agents import App, Record, StreamT, tumbling
+from effactor.topics import _zones
 
 BERLIN = ZoneInfo("Europe/Berlin")
 SLOT = datetime(2027, 3, 18, 9, tzinfo=BERLIN)
@@ -44,6 +46,32 @@ async def test_a_weekly_slot_keeps_its_hour_when_the_clocks_change_and_after_a_r
     assert repr(replies) == repr([SLOT + timedelta(weeks=weeks) for weeks in (1, 2, 3, 4)])
     entries = await stored_entries(broker._backend, "clinic-slots-changelog")
     assert entries["ada"].startswith(b'{"patient":"ada","at":"2027-04-15T09:00:00+02:00"}\0')
+
+
+async def test_a_worker_that_lacks_a_zone_does_not_remove_it_by_reading(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    class Slot(Record):  # a local class cannot be pickled, so only its JSON shows a change
+        at: datetime
+
+    broker = MemoryBroker(encode=True)
+
+    async def entries_after_a_visit() -> object:
+        app = App("clinic", broker=broker)
+        slots = app.Table("slots", type=Slot)
+
+        @app.agent(name="book", tables=[slots])
+        async def book(patients: StreamT[str]) -> AsyncIterator[int]:
+            async for patient in patients:
+                yield slots.setdefault(patient, Slot(SLOT)).at.hour
+
+        async with app:
+            await book.ask("ada")
+        return await stored_entries(broker._backend, "clinic-slots-changelog")
+
+    with_zone = await entries_after_a_visit()
+    monkeypatch.setattr(_zones, "_parsed", lambda _detail: _zones._TimeDetail(0, None, None))
+    assert await entries_after_a_visit() == with_zone
 
 
 async def test_a_key_may_have_a_time_in_the_hour_that_repeats() -> None:
