@@ -163,6 +163,11 @@ def test_the_workflows_decide_if_another_module_creates_the_system(start):
         assert start(statement) == "done"
 
 
+def test_the_workflows_of_the_script_decide_if_the_imported_copy_creates_the_system(start):
+    statement = "import main; main.use_run = use_run; asyncio.run(main.work())"
+    assert start(statement) == "done"
+
+
 def test_a_class_of_the_imported_copy_arrives_if_nothing_shows_that_copy_at_work(start):
     for _ in range(2):
         assert (

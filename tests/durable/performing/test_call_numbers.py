@@ -5,6 +5,8 @@ import json
 import subprocess
 import sys
 from dataclasses import dataclass, field
+from datetime import datetime
+from typing import Any
 
 import pytest
 from durable.every_engine import on_every_engine
@@ -25,10 +27,12 @@ from effactor import (
     pure,
     virtual,
 )
+from effactor._steps.checkpoints import CheckpointId
 from effactor.agents import AgentActor, Task
 from effactor.errors import RunStuck
 from effactor.programs import checkpoint, step_key
 from effactor.testing import crash_sweep
+from effactor_interpreters.durable.performing.call_numbers import CallNumbers
 
 each_kind = pytest.mark.parametrize("kind", ARGUMENTS)
 
@@ -128,6 +132,33 @@ async def test_calls_keep_their_keys_after_the_workflow_has_rejected_the_result(
 
 async def pay_three():
     return await asyncio.gather(*map(pay, ["ada", "bob", "eve"]))
+
+
+class TableThatLosesAReply:
+    """Stores the first row, but cancels the call that has written it."""
+
+    def __init__(self):
+        self.bodies = {}
+
+    async def list_checkpoints(self, _work):
+        return []
+
+    async def write(self, row):
+        is_first = not self.bodies
+        body = self.bodies.setdefault(row.path, row.body)
+        if is_first:
+            raise asyncio.CancelledError
+        return body
+
+
+async def test_a_cancelled_call_keeps_the_number_that_it_has_stored():
+    table: Any = TableThatLosesAReply()
+    numbers = CallNumbers(table, "group", "0", datetime.now)
+    ada, bob = (CheckpointId("step", name, "", "pay") for name in ("ada", "bob"))
+    with pytest.raises(asyncio.CancelledError):
+        await numbers.number_of(ada)
+    assert await numbers.number_of(bob) == 1
+    assert await numbers.number_of(ada) == 0
 
 
 @pytest.mark.search
