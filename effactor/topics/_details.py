@@ -482,8 +482,8 @@ def _check_kept(attributes: Mapping[str, object], arrived: Mapping[str, object])
     for name, content in attributes.items():
         if name not in arrived or not _has_same_state(content, arrived[name]):
             raise Changed(
-                f"its attribute {name!r} is not sent, so make that a field or a cached_property, "
-                "or leave it out in __getstate__"
+                f"its attribute {name!r} is not sent, so make that a field; if it is only a cache, "
+                "use a cached_property, or leave it out in __getstate__"
             )
 
 

@@ -90,7 +90,7 @@ async def test_a_changed_private_attribute_fails_each_event(cls: Any) -> None:
         default=cls,
     )
     for error in in_default, first, second:
-        assert "its attribute '_seen'" in str(error)
+        assert "its attribute '_seen' is not sent, so make that a field; if" in str(error)
     assert stored is None
     assert seen == 0
 
