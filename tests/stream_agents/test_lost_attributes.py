@@ -212,3 +212,16 @@ async def test_a_field_without_an_annotation_is_refused_at_the_start_at_any_dept
     for value_type in (Cart, outer):
         with pytest.raises(TypeError, match="table 'carts': Cart has no field 'items'"):
             await results_of(type=value_type)
+
+
+async def test_a_private_container_of_the_class_is_refused_at_the_start_too() -> None:
+    class Cart(Record):
+        _seen = set[str]()  # noqa: RUF012 - the mistake that is tested
+
+    class Harmless(Record):
+        _version = 2
+        _UNITS = ["kg"]  # noqa: RUF012
+
+    with pytest.raises(TypeError, match="Cart has no field '_seen'"):
+        await results_of(type=Cart)
+    assert await results_of(type=Harmless) == []

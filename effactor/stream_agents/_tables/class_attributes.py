@@ -4,10 +4,13 @@ Python makes that an attribute of the class. So `cart.items.append(...)` changes
 the comparison of a value with its decoded copy cannot notice the loss.
 """
 
-from typing import Any
+from collections import deque
+from typing import Any, Final
 
 from effactor._internal.attributes import members_of
 from effactor._internal.lazy_annotations import annotations_of
+
+_CONTAINERS: Final = (list, dict, set, deque)
 
 
 def unannotated_attribute(cls: Any) -> str | None:
@@ -19,9 +22,12 @@ def unannotated_attribute(cls: Any) -> str | None:
 
 
 def _is_variable(cls: Any, name: str, member: object) -> bool:
-    """Return whether a class attribute is public data that is neither a field nor a constant."""
-    if name.startswith("_") or name.isupper() or name in cls.__dataclass_fields__:
+    """Return whether a class attribute is data that is neither a field nor a constant."""
+    if name.isupper() or name in cls.__dataclass_fields__:
         return False  # `__dataclass_fields__` also lists `ClassVar` and `InitVar` names
+    # Libraries keep private data in classes, so of such names we refuse only containers.
+    if name.startswith("_") and (name.endswith("_") or not isinstance(member, _CONTAINERS)):
+        return False
     if hasattr(type(member), "__get__") or callable(member):
         return False
     annotations = [str(annotations_of(base).get(name)) for base in cls.__mro__]

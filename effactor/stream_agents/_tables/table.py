@@ -147,8 +147,8 @@ class Table[V](BaseTable, MutableMapping[Any, V]):
       windows. You may change a snapshot.
 
     The app does not start if a dataclass in a table, at any depth, has a public class attribute
-    that is no field, such as `items = []` without an annotation. Constants in capitals, a
-    `ClassVar`, methods and properties are allowed.
+    that is no field, such as `items = []` without an annotation, or such a private list, dict, set
+    or deque. Constants in capitals, a `ClassVar`, methods and properties are allowed.
     """
 
     async def snapshot(self) -> dict[Any, V]:
