@@ -36,6 +36,7 @@ from effactor._internal.quoting import (
     is_shared,
     noted_outline,
     quoted,
+    repr_fields,
     stable_repr,
     without_credentials,
 )
@@ -178,6 +179,8 @@ class _Writer:
         cls = class_of(value)
         if cls in {list, tuple, dict}:
             return self._one_level_deeper(self._container, value)
+        if cls in {set, frozenset} and 0 < len(value) <= self._limits.items:
+            return self._one_level_deeper(self._set, value)
         if get_origin(value) is not None and get_args(value):
             return self._one_level_deeper(self._type_with_arguments, value)
         if cls is functools.partial:
@@ -185,7 +188,13 @@ class _Writer:
             return f"functools.partial({self.write(value.func)}{arguments})"
         if cls is MethodType and is_effactor_module(class_of(value.__self__).__module__):
             return f"{self.write(value.__self__)}.{value.__name__}"  # such as `ref.free_tell`
-        return _name_or_literal(value) or quoted(value, self._limits.characters_of_value)
+        if name := _name_or_literal(value):
+            return name
+        # `quoted` would write these fields too, but only the first items of a list in them.
+        fields = repr_fields(value)
+        if fields is not None:
+            return self._one_level_deeper(self._call, Spelling(cls, (), dict(fields)))
+        return quoted(value, self._limits.characters_of_value)
 
     def _one_level_deeper[T](self, write: Callable[[T], str], value: T) -> str:
         if self._level == self._limits.levels:
@@ -237,6 +246,11 @@ class _Writer:
             return f"[{items}]"
         return f"({items},)" if len(value) == 1 else f"({items})"
 
+    def _set(self, value: Any) -> str:
+        # Sort the items, because the order of a set depends on the hash seed.
+        text = f"{{{', '.join(sorted(map(self.write, value)))}}}"
+        return text if class_of(value) is set else f"frozenset({text})"
+
     def _type_with_arguments(self, form: object) -> str:
         arguments = [None if each is NoneType else each for each in get_args(form)]
         if isinstance(form, UnionType):
@@ -262,9 +276,11 @@ def _spelling_of(value: object) -> Spelling | None:
 
 
 def _name_or_literal(value: object) -> str:
-    """Return the text of a function, a class or an infinite number, and otherwise ""."""
+    """Return the text of a function, a class, `...` or an infinite number, and otherwise ""."""
     if type(value) is Verbatim:
         return value.text
+    if value is ...:
+        return "..."
     if type(value) is float and math.isinf(value):
         return f"float('{value}')"
     try:

@@ -350,9 +350,18 @@ def test_a_program_without_an_equal_copy_prints_as_it_was_written_too() -> None:
 
 def test_a_program_of_ordinary_size_is_printed_whole() -> None:
     check_spelling("pure(0)" + ".map(str)" * 200)
+    check_spelling("free_wait_for_signal('go', tuple[int, ...])")
     check_spelling("scoped(" * 30 + "never()" + ")" * 30)
     check_spelling(f"traverse({list(range(300))}, buy)")
     check_spelling(f"pure('{'x' * 1_000}')")
+
+
+def test_a_message_of_ordinary_size_is_printed_whole() -> None:
+    check_spelling(f"pure(Job(work={list(range(50))}))")
+    check_spelling("pure(Job(work={'order': {'items': [{'tags': [('a', 1)]}]}}))")
+    check_spelling("pure(Job(work=charge))")
+    for ids in set(range(50)), frozenset(range(50)):
+        assert build(repr(pure(Job(ids)))) == pure(Job(ids))
 
 
 def test_a_very_large_program_is_shortened() -> None:
