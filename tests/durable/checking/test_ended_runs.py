@@ -247,6 +247,20 @@ async def test_the_members_of_a_group_of_errors_are_compared() -> None:
 
 
 @simulated
+async def test_the_members_of_nested_groups_of_errors_are_compared() -> None:
+    def failing(error: Exception) -> Body:
+        return FIRST.then(fail(ExceptionGroup("outer", [ExceptionGroup("inner", [error])])))
+
+    main = as_main(failing(KeyError()))
+    async with process(main) as durable:
+        with pytest.raises(ExceptionGroup):
+            await durable.run(main(), id="r")
+    for error, reported in (KeyError("text"), []), (ValueError(), ["r"]):
+        async with outsider(as_main(failing(error))) as durable:
+            assert list(await durable.check(ids=["r"])) == reported
+
+
+@simulated
 async def test_a_run_that_an_operator_has_failed_gets_no_report() -> None:
     main = as_main(gather([FIRST.map(explode), free_call(explode)]).ensure(free_call(explode)))
     async with process(main) as durable:
