@@ -268,7 +268,7 @@ class RunErrorGuard:
         self._progress = _ReactionState()
         # The cleanups that an operator has abandoned with `fail`, identified as in `Fiber.cleanup`.
         self._abandoned_cleanups: set[int] = set()
-        self.is_holding = False
+        self.is_holding: bool = False
         self._events_of_copies = 0
 
     def begin_reaction(self, event: JournalEvent) -> None:
