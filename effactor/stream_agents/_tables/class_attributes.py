@@ -26,7 +26,7 @@ def _is_variable(cls: Any, name: str, member: object) -> bool:
     if name.isupper() or name in cls.__dataclass_fields__:
         return False  # `__dataclass_fields__` also lists `ClassVar` and `InitVar` names
     # Libraries keep private data in classes, so of such names we refuse only containers.
-    if name.startswith("_") and (name.endswith("_") or not isinstance(member, _CONTAINERS)):
+    if name.startswith("_") and (name.endswith("_") or not issubclass(type(member), _CONTAINERS)):
         return False
     if hasattr(type(member), "__get__") or callable(member):
         return False
