@@ -121,7 +121,7 @@ _TIMEOUT = Timeout(MOMENT, "receive")
 CASES = {
     "a device comes later": Case(device_comes_later(), "phone", {Grant: [_grant("phone")]}),
     "children take turns": Case(
-        children_take_turns(), ["phone", "phone"], {Grant: [_grant("phone")] * 2 + [_TIMEOUT] * 2}
+        children_take_turns(), ["phone", "phone"], {Grant: [_grant("phone"), _TIMEOUT] * 2}
     ),
     "a message comes after a timeout": Case(
         message_comes_after_a_timeout(), "phone", {Grant: [_TIMEOUT, _grant("phone")]}
