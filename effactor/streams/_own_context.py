@@ -35,13 +35,12 @@ def iterate(source: Source[Any]) -> Iterator[Any]:
     items = cast("Iterable[object]", source.origin)
     if type(items) in {list, tuple, range}:  # they run no code of the user
         return iter(items)
-    holder: IteratorSource[Any] | _MadeIterator
-    if isinstance(source, IteratorSource):
+    made = _MadeIterator(items)
+    holder: IteratorSource[Any] | _MadeIterator = made
+    context = made.context
+    if isinstance(source, IteratorSource) and made.origin is items:
         holder = source
         context = source.own_context()
-    else:
-        holder = _MadeIterator(items)
-        context = holder.context
     # The result refers only to the holder, which so outlives it.
     iterators = map(attrgetter("origin"), repeat(holder))
     run: Callable[..., object] = context.run
