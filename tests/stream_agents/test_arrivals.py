@@ -13,7 +13,12 @@ async def test_a_few_values_come_back_from_a_table(caplog):
     await check_arrivals(TABLE, samples(range(5)))
 
 
+BATCH = 250  # one event loop that works for much longer counts as hanging
+
+
 @pytest.mark.search
-async def test_values_come_back_from_a_table(caplog):
+@pytest.mark.parametrize("batch", range(sample(gate=1, campaign=12)))
+async def test_values_come_back_from_a_table(caplog, batch):
     caplog.set_level(logging.CRITICAL)
-    await check_arrivals(TABLE, samples(range(SEED, SEED + sample(gate=250, campaign=3000))))
+    first = SEED + batch * BATCH
+    await check_arrivals(TABLE, samples(range(first, first + BATCH)))

@@ -5,11 +5,10 @@
 If such a module were run by its file name, it could not import the helpers of other folders.
 """
 
+import os
 import runpy
 import sys
 from pathlib import Path
-
-import forced_batches
 
 
 def command_for(module: str, python: str | Path = sys.executable) -> list[str]:
@@ -19,5 +18,8 @@ def command_for(module: str, python: str | Path = sys.executable) -> list[str]:
 
 if __name__ == "__main__":
     sys.path.insert(0, str(Path(__file__).parents[1]))
-    forced_batches.force_if_requested()
+    if os.environ.get("EFFACTOR_FORCE_BATCHES"):  # Faust's environment lacks effactor
+        import forced_batches
+
+        forced_batches.force_if_requested()
     runpy.run_module(sys.argv.pop(1), run_name="__main__", alter_sys=True)
