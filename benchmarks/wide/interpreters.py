@@ -92,7 +92,8 @@ async def simulated(effort: Effort, _folder: Path) -> list[Row]:
 
 
 def _trace(feature: str, size: int) -> Trace:
-    trace = dry_run(workflow(feature, size))
+    answers = {int: 0} if feature == "an inbox" else {}
+    trace = dry_run(workflow(feature, size), answers=answers)
     if trace.outcome != Succeeded(None):
         raise AssertionError(trace.outcome)
     return trace
