@@ -23,8 +23,7 @@ class _MadeIterator:
 
     def __init__(self, items: Iterable[object]) -> None:
         self.context = copy_context()
-        self.origin: object = None
-        self.origin = self.context.run(iter, items)
+        self.origin: object = self.context.run(iter, items)
 
     def __del__(self) -> None:
         self.context.run(setattr, self, "origin", None)
@@ -41,7 +40,7 @@ def iterate(source: Source[Any]) -> Iterator[Any]:
     if isinstance(source, IteratorSource) and made.origin is items:
         holder = source
         context = source.own_context()
-    # The result refers only to the holder, which so outlives it.
+    # The result reaches the iterator through the holder, and thus keeps the holder alive.
     iterators = map(attrgetter("origin"), repeat(holder))
     run: Callable[..., object] = context.run
     return map(run, repeat(next), iterators)

@@ -74,7 +74,7 @@ class LastTurns:
             self._end_holding()
 
     def _end_holding(self) -> None:
-        """Release the held forks, once the interrupt has had the turns to reach those it will."""
+        """Release the held forks after the interrupt has reached every fiber that it will reach."""
         self._turns += 1
         fibers = _fibers_inside(self._program, awaited_fibers) if self._late_steps.has_held else []
         if self._turns <= MAX_TURNS and any(each.pending is None for each in fibers):

@@ -46,7 +46,8 @@ _NO_STEPS: Final = (InternalOperation, Log, Now, Patched, Random, ReportProgress
 def _is_step(node: object) -> bool:
     """Return whether *node* acts or takes something, or begins a section that could not be held."""
     if isinstance(node, Uninterruptible):
-        return not isinstance(node.source, InternalOperation)  # a stream closes its source so
+        # An uninterruptible internal operation is how a stream closes its source.
+        return not isinstance(node.source, InternalOperation)
     if isinstance(node, Bracket | AcquireRelease | QueueGet):
         return True
     return isinstance(node, Operation) and not isinstance(node, _NO_STEPS)

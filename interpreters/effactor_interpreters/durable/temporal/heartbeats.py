@@ -72,9 +72,10 @@ class Heartbeats:
         if now < self._short_until:
             self.pause = HEARTBEAT_INTERVAL
         else:
-            # Look more often but wait longer for the loop. We notice a block as soon as before,
-            # and a loop that is merely busy causes no heartbeats.
-            self.pause = self.ping_timeout = HEARTBEAT_INTERVAL / 2
+            # Look more often but wait longer for the loop. We still notice a block within one
+            # interval, and a loop that is merely busy causes no heartbeats.
+            self.pause = HEARTBEAT_INTERVAL / 2
+            self.ping_timeout = HEARTBEAT_INTERVAL / 2
 
     def _is_due(self, heartbeat: Heartbeat, now: float, confirmed_at: float) -> bool:
         last = self._last
