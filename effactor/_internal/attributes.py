@@ -5,6 +5,7 @@ not check those names: after a rename, the cached hash would just be treated as 
 state.
 """
 
+from collections import deque
 from collections.abc import Container, Mapping
 from functools import cached_property, lru_cache
 from keyword import iskeyword
@@ -13,6 +14,8 @@ from typing import Any, Final, override
 
 from effactor._internal.declared import NO_DEFAULT
 from effactor._internal.quoting import class_of
+
+MUTABLE_CONTAINERS: Final = (list, dict, set, deque)
 
 # The attribute in which attrs caches the hash with `cache_hash=True`. We must not store that hash,
 # because it differs between processes. This constant can be removed if attrs makes
@@ -182,3 +185,11 @@ class SkipInitSubclass:
     @override
     def __init_subclass__(cls) -> None:
         """Skip the other bases' hooks, which might register the class or require arguments."""
+
+
+def is_special_or_constant(name: str, cls: type[Any]) -> bool:
+    """Return whether *name* is like `__slots__` or `_fields_`, or was written in capitals."""
+    if name.startswith("_") and name.endswith("_"):
+        return True
+    written = (name.removeprefix(f"_{base.__name__.lstrip('_')}__") for base in cls.__mro__)
+    return any(each.isupper() for each in written)  # Python turns `__ITEMS` into `_Cart__ITEMS`

@@ -12,13 +12,13 @@ import inspect
 import sys
 import typing
 from annotationlib import Format, ForwardRef, call_evaluate_function
-from collections import abc, deque
+from collections import abc
 from collections.abc import Iterator
 from contextlib import suppress
 from types import CodeType, NoneType, UnionType
 from typing import Annotated, Any, ClassVar, Final, TypeAliasType, get_args, get_origin
 
-from effactor._internal.attributes import members_of
+from effactor._internal.attributes import MUTABLE_CONTAINERS, is_special_or_constant, members_of
 from effactor._internal.lazy_annotations import annotations_of, signature
 from effactor._internal.module_names import is_effactor_module
 from effactor._internal.reader.bytecode import codes_in
@@ -119,7 +119,6 @@ def _code_of(member: Any) -> Iterator[CodeType]:
 
 # ---------------------------------------------------------------- shared containers
 
-_CONTAINERS: Final = (list, dict, set, deque)
 _SHARED_ON_PURPOSE: Final[tuple[object, ...]] = (
     *(ClassVar, abc.Mapping, abc.Sequence, abc.Set),
     *(abc.Collection, abc.Container, abc.Iterable, abc.Reversible),
@@ -136,17 +135,9 @@ def containers_of(cls: Any) -> tuple[tuple[str, object], ...]:
     return tuple(
         (name, value)
         for name, value in values.items()
-        if issubclass(type(value), _CONTAINERS)
-        and not (_is_special_or_constant(name, cls) or _is_shared_on_purpose(name, cls))
+        if issubclass(type(value), MUTABLE_CONTAINERS)
+        and not (is_special_or_constant(name, cls) or _is_shared_on_purpose(name, cls))
     )
-
-
-def _is_special_or_constant(name: str, cls: type[Any]) -> bool:
-    """Return whether *name* is like `__slots__` or `_fields_`, or was written in capitals."""
-    if name.startswith("_") and name.endswith("_"):
-        return True
-    written = (name.removeprefix(f"_{base.__name__.lstrip('_')}__") for base in cls.__mro__)
-    return any(each.isupper() for each in written)  # Python turns `__ITEMS` into `_Cart__ITEMS`
 
 
 def refuse_shared_containers(actor: object, containers: tuple[tuple[str, object], ...]) -> None:

@@ -221,6 +221,7 @@ async def test_a_private_container_of_the_class_is_refused_at_the_start_too() ->
     class Harmless(Record):
         _version = 2
         _UNITS = ["kg"]  # noqa: RUF012
+        __SIZES = ["S"]  # noqa: RUF012
 
     with pytest.raises(TypeError, match="Cart has no field '_seen'"):
         await results_of(type=Cart)

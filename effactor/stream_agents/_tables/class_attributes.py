@@ -4,13 +4,10 @@ Python makes that an attribute of the class. So `cart.items.append(...)` changes
 the comparison of a value with its decoded copy cannot notice the loss.
 """
 
-from collections import deque
-from typing import Any, Final
+from typing import Any
 
-from effactor._internal.attributes import members_of
+from effactor._internal.attributes import MUTABLE_CONTAINERS, is_special_or_constant, members_of
 from effactor._internal.lazy_annotations import annotations_of
-
-_CONTAINERS: Final = (list, dict, set, deque)
 
 
 def unannotated_attribute(cls: Any) -> str | None:
@@ -23,10 +20,10 @@ def unannotated_attribute(cls: Any) -> str | None:
 
 def _is_variable(cls: Any, name: str, member: object) -> bool:
     """Return whether a class attribute is data that is neither a field nor a constant."""
-    if name.isupper() or name in cls.__dataclass_fields__:
+    if is_special_or_constant(name, cls) or name in cls.__dataclass_fields__:
         return False  # `__dataclass_fields__` also lists `ClassVar` and `InitVar` names
     # Libraries keep private data in classes, so of such names we refuse only containers.
-    if name.startswith("_") and (name.endswith("_") or not issubclass(type(member), _CONTAINERS)):
+    if name.startswith("_") and not issubclass(type(member), MUTABLE_CONTAINERS):
         return False
     if hasattr(type(member), "__get__") or callable(member):
         return False
